@@ -184,24 +184,28 @@ async function reserve({ id, call, grpcTarget, retries, signal, record }: Sendin
     if (!signal.aborted) await client.settle({ reservationId });
     return { how: signal.aborted ? 'aborted' : 'answered' };
   } catch (error) {
-    const { backpressure, details } = failureOf(error);
-    if (backpressure === undefined) return { how: signal.aborted ? 'aborted' : 'broken' };
-    const { reason, executed, retryAfterMs, policy, violations } = backpressure;
-    const [limit] = violations.map(({ quota, remaining, requested }) => ({
-      quota: Number(quota),
-      remaining: Number(remaining),
-      requested: Number(requested),
-    }));
-    const denial: Denial = {
-      class: backpressure.class,
-      reason,
-      executed,
-      retryAfterMs: retryAfterMs === undefined ? null : Number(retryAfterMs),
-      policy: policy ? { name: policy.name, limit: policy.limit || null } : null,
-      limit: limit ?? null,
-    };
-    return { how: 'denied', denial, text: details };
+    return signal.aborted ? { how: 'aborted' } : toGrpcEnding(error);
   } finally {
     client.close();
   }
+}
+
+function toGrpcEnding(error: unknown): Ending {
+  const { backpressure, details } = failureOf(error);
+  if (backpressure === undefined) return { how: 'broken' };
+  const { reason, executed, retryAfterMs, policy, violations } = backpressure;
+  const [limit] = violations.map(({ quota, remaining, requested }) => ({
+    quota: Number(quota),
+    remaining: Number(remaining),
+    requested: Number(requested),
+  }));
+  const denial: Denial = {
+    class: backpressure.class,
+    reason,
+    executed,
+    retryAfterMs: retryAfterMs === undefined ? null : Number(retryAfterMs),
+    policy: policy ? { name: policy.name, limit: policy.limit || null } : null,
+    limit: limit ?? null,
+  };
+  return { how: 'denied', denial, text: details };
 }

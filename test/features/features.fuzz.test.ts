@@ -44,7 +44,7 @@ async function run(scenario: Scenario): Promise<Run> {
 async function shrink(scenario: Scenario, kind: string): Promise<Scenario> {
   let least = scenario;
   for (let at = 0; ; ) {
-    const less = smaller(least).drop(at).next().value;
+    const less = smaller(least)[at];
     if (!less) return least;
     // What is left of a policy may be invalid.
     const violations = await run(less).then(judge, () => []);

@@ -85,6 +85,8 @@ function passesOf(trip: Trip): Pass[] {
 /** The calls in a request. A model call has no tool. */
 const membersOf = (call: Call): (ToolUse | undefined)[] => (isModelCall(call) ? [undefined] : call.uses);
 
+const nounOf = (call: Call): string => (membersOf(call).length > 1 ? 'batch' : 'call');
+
 const found = (kind: string, trip: Trip | undefined, detail: string): Violation => ({
   kind,
   via: trip?.call.via ?? '',
@@ -184,7 +186,7 @@ function rulesFor(story: Story, { trip, moment, isInAnswer }: Pass): Rules[] {
 function describe({ trip, moment, use, isInAnswer }: Pass): [where: string, detail: string] {
   const heldMs = (trip.left?.atMs ?? 0) - trip.atMs;
   const detail = `${use?.tool ?? 'the model call'} at ${moment.atMs} ms, after a hold of ${heldMs} ms`;
-  return [isInAnswer ? 'tool-reached-agent' : 'call-left', detail];
+  return [`${isInAnswer ? 'tool-reached-agent' : 'call-left'}${heldMs > 0 ? '-after-hold' : ''}`, detail];
 }
 
 function* forbiddenPasses(story: Story): Generator<Violation> {
@@ -239,12 +241,10 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
         moment.at > yes.at && moment.at < at && use && isOwn(trip) && isAbout(subject, trip.call, use),
     );
     // A yes that is on its way back cannot reach a control plane that is lost.
-    if (!hasLeft && !story.has(['control-lost'], 0, at))
-      yield found(
-        'approval-not-withdrawn',
-        story.trips.findLast((trip) => trip.at < yes.at && isOwn(trip)),
-        `deny gave "${outcome}"`,
-      );
+    if (hasLeft || story.has(['control-lost'], 0, at)) continue;
+    const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
+    const batch = own.findLast(({ call }) => call.uses.length > 1);
+    yield found(`${batch ? 'batch' : 'call'}-kept-approval`, batch ?? own.at(-1), `deny gave "${outcome}"`);
   }
 }
 
@@ -267,6 +267,26 @@ function allowance({ rates, budget, max }: Limit, spanMs: number): number {
   );
 }
 
+/** Whether the limit forbids the last of these passes, after those before it. */
+function isExceeded(story: Story, passes: Pass[], name: string, limit: Limit): boolean {
+  const { trip, moment } = passes.at(-1) as Pass;
+  if (!COUNTED.includes(limit.unit) || (limit.budget && story.has(['top-up', 'approve'], 0, moment.at)))
+    return false;
+  const isSame = (rules: Rules) => JSON.stringify(limitsOf(rules).get(name)) === JSON.stringify(limit);
+  const isOver = (pass: Pass) =>
+    pass.trip.facts.some(
+      ({ is, at, atMs }) => (is === 'done' || is === 'cut') && at > pass.moment.at && atMs <= moment.atMs,
+    );
+  const counted = passes.filter(
+    (pass) =>
+      matches(limit, pass.trip.call, pass.use) &&
+      keyOf(limit, pass.trip.call) === keyOf(limit, trip.call) &&
+      !(limit.max !== undefined && isOver(pass)) &&
+      story.rules(pass.trip.at, moment.at).every(isSame),
+  );
+  return counted.some((first, at) => counted.length - at > allowance(limit, moment.atMs - first.moment.atMs));
+}
+
 function* exceededLimits(story: Story): Generator<Violation> {
   // A call that an answer has announced was counted there.
   const isAnnounced = ({ use, moment }: Pass) =>
@@ -277,28 +297,11 @@ function* exceededLimits(story: Story): Generator<Violation> {
   const direct = story.passes.filter((pass) => !pass.isInAnswer && !isAnnounced(pass));
   for (const [index, { trip, moment }] of direct.entries()) {
     if (story.has(['control-lost'], 0, moment.at)) return;
-    for (const [name, limit] of story.rules(moment.at).flatMap((rules) => [...limitsOf(rules)])) {
-      const wasRaised = limit.budget && story.has(['top-up', 'approve'], 0, moment.at);
-      if (!COUNTED.includes(limit.unit) || wasRaised) continue;
-      const isSame = (rules: Rules) => JSON.stringify(limitsOf(rules).get(name)) === JSON.stringify(limit);
-      const isRunning = (pass: Pass) =>
-        !pass.trip.facts.some(
-          ({ is, at, atMs }) => (is === 'done' || is === 'cut') && at > pass.moment.at && atMs <= moment.atMs,
-        );
-      const counted = direct
-        .slice(0, index + 1)
-        .filter(
-          (pass) =>
-            matches(limit, pass.trip.call, pass.use) &&
-            keyOf(limit, pass.trip.call) === keyOf(limit, trip.call) &&
-            (limit.max === undefined || isRunning(pass)) &&
-            story.rules(pass.trip.at, moment.at).every(isSame),
-        );
-      if (
-        counted.some((first, at) => counted.length - at > allowance(limit, moment.atMs - first.moment.atMs))
-      )
-        yield found('limit-exceeded', trip, `${name} at ${moment.atMs} ms`);
-    }
+    const passes = direct.slice(0, index + 1);
+    const hasBatch = passes.some((pass) => nounOf(pass.trip.call) === 'batch');
+    for (const [name, limit] of story.rules(moment.at).flatMap((rules) => [...limitsOf(rules)]))
+      if (isExceeded(story, passes, name, limit))
+        yield found(`limit-exceeded${hasBatch ? '-with-batch' : ''}`, trip, `${name} at ${moment.atMs} ms`);
   }
 }
 
@@ -337,35 +340,45 @@ function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   return Math.max(...waits, mayAsk || isInAnswer ? 20_000 : 2_000, isSlowed ? 60_000 : 0);
 }
 
-function* longHolds(story: Story): Generator<Violation> {
-  for (const trip of story.trips.filter(({ call }) => call.via !== 'task')) {
-    const { call, facts } = trip;
-    for (const start of facts.filter(({ is }) => is === 'sent' || (is === 'done' && isModelCall(call)))) {
-      const end = facts.find(({ is, at }) => at > start.at && (is === 'left' || is === 'ended'));
-      if (end === undefined) continue;
-      const all = story.rules(trip.at, end.at);
-      // After a withheld tool call the provider is asked again, which is a request of its own.
-      const isWithheld = facts.filter(({ is }) => is === 'tool').length < call.uses.length;
-      const forRequest = start.is === 'sent' || isWithheld ? promisedMs(call, all, false) : 0;
-      const mostMs = forRequest + (start.is === 'done' ? promisedMs(call, all, true) : 0);
-      const heldMs = end.atMs - start.atMs;
-      const what = start.is === 'done' ? 'answer' : membersOf(call).length > 1 ? 'batch' : 'call';
-      if (heldMs > mostMs + POLL_MS)
-        yield found(`${what}-held-too-long`, trip, `${heldMs} ms, promised ${mostMs} ms`);
-    }
-  }
+/** `start` is where a wait begins: at the request, or at the end of a model's answer. */
+function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation> {
+  const { call, facts } = trip;
+  const end = facts.find(({ is, at }) => at > start.at && (is === 'left' || is === 'ended'));
+  if (end === undefined) return;
+  const all = story.rules(trip.at, end.at);
+  const isAnswer = start.is === 'done';
+  const forRequest = !isAnswer || isWithheld(trip) ? promisedMs(call, all, false) : 0;
+  const mostMs = forRequest + (isAnswer ? promisedMs(call, all, true) : 0);
+  const heldMs = end.atMs - start.atMs;
+  if (heldMs > mostMs + POLL_MS)
+    yield found(
+      `${isAnswer ? 'answer' : nounOf(call)}-held-too-long`,
+      trip,
+      `${heldMs} ms, promised ${mostMs} ms`,
+    );
 }
+
+function* longHolds(story: Story): Generator<Violation> {
+  for (const trip of story.trips.filter(({ call }) => call.via !== 'task'))
+    for (const start of trip.facts)
+      if (start.is === 'sent' || (start.is === 'done' && isModelCall(trip.call)))
+        yield* longHold(story, trip, start);
+}
+
+const countOf = ({ facts }: Trip, kind: Seen['is']): number => facts.filter(({ is }) => is === kind).length;
+
+/** After a withheld tool call the provider is asked again, which is a request of its own. */
+const isWithheld = (trip: Trip): boolean =>
+  isModelCall(trip.call) && countOf(trip, 'tool') < trip.call.uses.length;
 
 function* wrongAnswers(story: Story): Generator<Violation> {
   for (const trip of story.trips) {
-    const { call, facts, ended, left } = trip;
-    const count = (kind: Seen['is']) => facts.filter(({ is }) => is === kind).length;
-    if (count('left') > (isModelCall(call) && count('tool') < call.uses.length ? 2 : 1))
-      yield found('sent-twice', trip, `${count('left')} times`);
-    if (ended === undefined) yield found('no-answer', trip, 'it is still open');
-    else yield* wrongEnding(story, trip, ended);
+    const { ended, left } = trip;
+    const sent = countOf(trip, 'left');
+    if (sent > 1 + Number(isWithheld(trip))) yield found('sent-twice', trip, `${sent} times`);
+    yield* ended ? wrongEnding(story, trip, ended) : [found('no-answer', trip, 'it is still open')];
     if (left && ended?.denial?.executed === false) yield found('denied-but-sent', trip, ended.denial.reason);
-    if (count('left') > count('done') + count('cut'))
+    if (sent > countOf(trip, 'done') + countOf(trip, 'cut'))
       yield found('open-at-upstream', trip, 'it is still open');
   }
 }
@@ -418,9 +431,10 @@ function* wrongCounts({ run, trips, passes }: Story): Generator<Violation> {
   const sum = (lines: typeof settled, field: 'inputTokens' | 'outputTokens') =>
     lines.reduce((total, line) => total + line[field], 0);
   const billed = (some: Trip[]) =>
-    some
-      .filter(({ call }) => isModelCall(call))
-      .flatMap(({ facts }) => facts.filter(({ is }) => is === 'done')).length * USAGE.output;
+    some.reduce(
+      (total, trip) => total + (isModelCall(trip.call) ? countOf(trip, 'done') * USAGE.output : 0),
+      0,
+    );
   const answered = trips.filter(({ ended }) => ended?.how === 'answered');
   const modelCalls = passes.filter(({ use }) => use === undefined).length;
   const allowed = run.log.filter(({ outcome, fromModel }) => ALLOWED.includes(outcome) && !fromModel);
@@ -428,16 +442,9 @@ function* wrongCounts({ run, trips, passes }: Story): Generator<Violation> {
   const output = sum(settled, 'outputTokens');
   const { metrics, left = {} } = run.books ?? {};
   // The usage of an answer that ended early is estimated.
+  const reported = settled.filter(({ estimated }) => !estimated);
   const counts: [name: string, counted: number | undefined, least: number, most?: number][] = [
-    [
-      'reported-tokens',
-      sum(
-        settled.filter(({ estimated }) => !estimated),
-        'outputTokens',
-      ),
-      billed(answered),
-      billed(trips),
-    ],
+    ['reported-tokens', sum(reported, 'outputTokens'), billed(answered), billed(trips)],
     ['model-calls', allowed.filter(({ kind }) => kind === 'LLM').length, modelCalls],
     ['tool-calls', allowed.filter(({ kind }) => kind !== 'LLM').length, toolCalls, Number.POSITIVE_INFINITY],
     ['token-metric', metrics && (metrics.flyball_tokens_total ?? 0), output + sum(settled, 'inputTokens')],
@@ -448,10 +455,11 @@ function* wrongCounts({ run, trips, passes }: Story): Generator<Violation> {
   for (const [name, counted, least, most = least] of counts)
     if (counted !== undefined && (counted < least || counted > most))
       yield found(`miscounted-${name}`, undefined, `${counted}, but ${least} to ${most} are right`);
-  for (const name of OPEN) if (metrics?.[`flyball_${name}`]) yield found('left-open', undefined, name);
 }
 
-function* loggedErrors(story: Story): Generator<Violation> {
+function* leftovers(story: Story): Generator<Violation> {
+  for (const name of OPEN)
+    if (story.run.books?.metrics[`flyball_${name}`]) yield found('left-open', undefined, name);
   for (const { message, at } of story.all('logged'))
     if (!(/no owner|not connected/.test(message) && story.has(['control-lost'], 0, at)))
       yield found('error-logged', undefined, message);
@@ -603,7 +611,7 @@ const CHECKS = [
   wrongAnswers,
   wrongSettlements,
   wrongCounts,
-  loggedErrors,
+  leftovers,
   groundlessDenials,
   unexplainedDenials,
   uselessWaits,

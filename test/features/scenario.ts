@@ -88,6 +88,11 @@ const AMOUNTS = {
 type Unit = keyof typeof AMOUNTS;
 
 function drawLimit(dice: Dice, at: number): Limit {
+  // The plainest limit that holds a second call.
+  if (dice.chance(0.3)) {
+    const rates = [{ limit: 1, window: dice.one('6s', '10s'), burst: dice.one(1, 1, 3) }];
+    return { name: `limit-${at}`, unit: 'Requests', rates, onLimit: { action: 'Hold', maxWait: '60s' } };
+  }
   const unit = dice.chance(0.65)
     ? dice.one('Requests', 'Requests', 'Requests', 'ToolCalls', 'Concurrency')
     : dice.one(...(Object.keys(AMOUNTS) as Unit[]));
@@ -103,7 +108,10 @@ function drawLimit(dice: Dice, at: number): Limit {
       match: [unit === 'ArgumentSum' ? 1 : 0.35, () => drawMatch(dice, unit, isMetered)],
       argument: [unit === 'ArgumentSum' ? 1 : 0, () => 'amount'],
       per: [0.3, () => [dice.one('agent', 'user', 'upstream', unit === 'Sessions' ? 'pod' : 'session')]],
-      onLimit: [0.7, () => (ask ? { action: 'Ask' } : dice.one(hold(), hold(), hold(), { action: 'Deny' }))],
+      onLimit: [
+        0.7,
+        () => (ask ? { action: 'Ask' } : dice.one<object>(hold(), hold(), hold(), { action: 'Deny' })),
+      ],
       cacheReads: [/^(Input|Total)/.test(unit) ? 0.3 : 0, () => dice.one('Ignore', 'Count')],
       reserve: [isMetered ? 0.3 : 0, () => dice.one('Strict', 'Learned')],
       warnAt: [0.1, () => [50]],
@@ -279,16 +287,17 @@ export function drawScenario(seed: number): Scenario {
 }
 
 /** What is left of a value without one of its items or optional fields, at any depth. Large parts go first. */
-export function* smaller<T>(value: T): Generator<T> {
-  if (typeof value !== 'object' || value === null) return;
+export function smaller<T>(value: T): T[] {
+  if (typeof value !== 'object' || value === null) return [];
   const entries = Object.entries(value);
-  const rebuild = (kept: [string, unknown][]) =>
-    (Array.isArray(value) ? kept.map(([, item]) => item) : Object.fromEntries(kept)) as T;
-  for (const [at, [name]] of [...entries.entries()].reverse())
-    if (Array.isArray(value) ? entries.length > 1 : !NEEDED.includes(name))
-      yield rebuild(entries.toSpliced(at, 1));
-  for (const [at, [name, item]] of entries.entries())
-    if (name !== 'meter') for (const less of smaller(item)) yield rebuild(entries.with(at, [name, less]));
+  const mayGo = (name: string) => (Array.isArray(value) ? entries.length > 1 : !NEEDED.includes(name));
+  const without = entries.flatMap(([name], at) => (mayGo(name) ? [entries.toSpliced(at, 1)] : []));
+  const within = entries.flatMap(([name, item], at) =>
+    (name === 'meter' ? [] : smaller(item)).map((less) => entries.with(at, [name, less])),
+  );
+  return [...without.reverse(), ...within].map(
+    (kept) => (Array.isArray(value) ? kept.map(([, item]) => item) : Object.fromEntries(kept)) as T,
+  );
 }
 
 const NEEDED = 'policies main steps do call policy stop via agent user session uses tool amount'.split(' ');

@@ -13,19 +13,19 @@ const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
 
 // Node does not list `readFile`, `writeFile` and zlib among its active resources. A handle of zlib has a buffer while it works.
 const fileJobs = new Set<number>();
-const zlibHandles = new Set<{ buffer?: Buffer | null }>();
+const zlibHandles: { buffer?: Buffer | null }[] = [];
 const threadHook = createHook({
   trackPromises: false,
   init(id, type, _, resource) {
     if (type === 'FSREQCALLBACK') fileJobs.add(id);
-    if (type === 'ZLIB') zlibHandles.add(resource);
+    if (type === 'ZLIB') zlibHandles.push(resource);
   },
   after: (id) => fileJobs.delete(id),
 });
 
 const isBusy = (): boolean =>
   fileJobs.size > 0 ||
-  zlibHandles.values().some(({ buffer }) => buffer) ||
+  zlibHandles.some(({ buffer }) => buffer) ||
   process.getActiveResourcesInfo().some((name) => WORK.test(name));
 
 /** Resolves once the event loop has nothing to do but wait for timers. */
@@ -62,7 +62,7 @@ export function followFakeTimers(): () => void {
   return () => {
     threadHook.disable();
     fileJobs.clear();
-    zlibHandles.clear();
+    zlibHandles.length = 0;
     [realPerformance.now, process.uptime] = [now, uptime];
     vi.useRealTimers();
     syncBuiltinESMExports();
