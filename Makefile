@@ -136,7 +136,7 @@ explore: build etcd kube-programs ## run the property tests with other seeds tha
 	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
-fuzz: build ## fuzz the parsers for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
+fuzz: build ## fuzz the parsers and the path of a call for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
 	@$(NODE) test/fuzz/main.ts
 
 # The control plane is tested on a real etcd. If none is found, it is built once, which takes minutes.

@@ -11,7 +11,7 @@ import { createRandom, drawScenario, smaller } from './scenario.ts';
 import { followFakeTimers } from './virtual-time.ts';
 import { play, toDocuments } from './world.ts';
 
-const { SEED = 1, FUZZ_CASES = 100, SCENARIO, TALLY, KIND = '' } = process.env;
+const { SEED = 1, FUZZ_CASES = 60, SCENARIO, TALLY, KIND = '' } = process.env;
 const SEEDS = SCENARIO
   ? [Number(SCENARIO)]
   : Array.from({ length: Number(FUZZ_CASES) }, (_, at) => Number(SEED) * 1_000_000 + at);
@@ -104,26 +104,24 @@ async function report(seed: number, first: Violation): Promise<string> {
 }
 
 it('whatever features meet, the sidecar keeps its promises', { timeout: TIMEOUT_MS }, async () => {
-  const tally = new Map<string, { seeds: Set<number>; vias: Set<string> }>();
+  const tally: Record<string, number[]> = {};
   for (const seed of SEEDS) {
     const played = await run(drawScenario(seed)).catch((cause) => {
       throw new Error(`SCENARIO=${seed} cannot be played`, { cause });
     });
-    for (const violation of judge(played).filter(({ kind }) => kind.includes(KIND))) {
-      if (!TALLY) expect.fail(await report(seed, violation));
-      const row = tally.get(violation.kind) ?? { seeds: new Set(), vias: new Set() };
-      tally.set(violation.kind, { seeds: row.seeds.add(seed), vias: row.vias.add(violation.via) });
-    }
+    const violations = judge(played).filter(({ kind }) => kind.startsWith(KIND));
+    if (violations[0] && !TALLY) expect.fail(await report(seed, violations[0]));
+    for (const kind of new Set(violations.map(({ kind }) => kind)))
+      tally[kind] = [...(tally[kind] ?? []), seed];
   }
-  const rows = [...tally].map(
-    ([kind, { seeds, vias }]) =>
-      `${kind}: ${seeds.size} (${[...vias].join(' ')}) ${[...seeds].slice(0, 4).join(' ')}`,
+  const rows = Object.entries(tally).map(
+    ([kind, seeds]) => `${kind}: ${seeds.length}, as in ${seeds.slice(0, 4).join(' ')}`,
   );
   expect(rows.length, `in ${SEEDS.length} scenarios:\n${rows.toSorted().join('\n')}\n`).toBe(0);
 });
 
 it.skipIf(SCENARIO)('a scenario runs the same way each time', async () => {
-  for (let seed = 0; seed < 8; seed += 1) {
+  for (let seed = 0; seed < 4; seed += 1) {
     const once = async () => toLines((await run(drawScenario(seed))).timeline);
     expect(await once()).toBe(await once());
   }

@@ -23,8 +23,7 @@ import {
   USAGE,
 } from './model.ts';
 
-/** `kind` is stable. `via` is the front end, if it concerns one request. */
-export type Violation = { kind: string; via: string; detail: string };
+export type Violation = { kind: string; detail: string };
 
 /** Waits are polled, and a stop lets an event end first. */
 const POLL_MS = 250;
@@ -89,7 +88,6 @@ const nounOf = (call: Call): string => (membersOf(call).length > 1 ? 'batch' : '
 
 const found = (kind: string, trip: Trip | undefined, detail: string): Violation => ({
   kind,
-  via: trip?.call.via ?? '',
   detail: trip ? `request ${trip.id}: ${detail}` : detail,
 });
 

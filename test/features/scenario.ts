@@ -87,17 +87,19 @@ const AMOUNTS = {
 } as const;
 type Unit = keyof typeof AMOUNTS;
 
+/** The plainest limit that holds a second call. */
+function drawHoldingLimit(dice: Dice): Limit {
+  const rates = [{ limit: 1, window: dice.one('6s', '10s'), burst: dice.one(1, 1, 3) }];
+  return { name: 'limit-0', unit: 'Requests', rates, onLimit: { action: 'Hold', maxWait: '60s' } };
+}
+
 function drawLimit(dice: Dice, at: number): Limit {
-  // The plainest limit that holds a second call.
-  if (dice.chance(0.3)) {
-    const rates = [{ limit: 1, window: dice.one('6s', '10s'), burst: dice.one(1, 1, 3) }];
-    return { name: `limit-${at}`, unit: 'Requests', rates, onLimit: { action: 'Hold', maxWait: '60s' } };
-  }
+  const isForModels = UPSTREAMS[dice.usual(...VIAS)] === 'openai';
   const unit = dice.chance(0.65)
-    ? dice.one('Requests', 'Requests', 'Requests', 'ToolCalls', 'Concurrency')
+    ? dice.one('Requests', 'Requests', isForModels ? 'USD' : 'ToolCalls', 'Concurrency')
     : dice.one(...(Object.keys(AMOUNTS) as Unit[]));
   const isMetered = /Tokens|USD/.test(unit);
-  const isBudget = !['Concurrency', 'Sessions'].includes(unit) && dice.chance(unit === 'USD' ? 0.6 : 0.2);
+  const isBudget = !['Concurrency', 'Sessions'].includes(unit) && dice.chance(unit === 'USD' ? 0.7 : 0.3);
   const hold = () => ({ action: 'Hold', maxWait: dice.one('5s', '30s', '60s', '60s') });
   const ask = isBudget && dice.chance(0.7);
   return {
@@ -183,7 +185,13 @@ function specFields(dice: Dice, policy: string): Fields {
     errors: { objective: 10 },
   };
   return {
-    limits: [0.92, () => dice.many(dice.one(1, 1, 2), (at) => drawLimit(dice, at))],
+    limits: [
+      0.92,
+      () =>
+        dice.many(dice.one(1, 1, 2), (at) =>
+          at === 0 && dice.chance(0.25) ? drawHoldingLimit(dice) : drawLimit(dice, at),
+        ),
+    ],
     requireApproval: [0.3, () => [{ tools: globsOf(dice), ...large() }]],
     restrictedTools: [0.05, () => globsOf(dice)],
     restrictedCalls: [0.05, () => [{ tools: globsOf(dice), when: LARGE_AMOUNT }]],
@@ -240,19 +248,25 @@ function drawEdit(dice: Dice): Action {
   return { do: 'edit', policy, set: { [name]: fields[name]?.[1]() } };
 }
 
-/** One event, or some that belong together. */
-function drawEvents(dice: Dice, mayAsk: boolean, hasControl: boolean): Action[] {
+/** One event, or some that belong together. `soFar` is the JSON of what was drawn before. */
+function drawEvents(dice: Dice, soFar: string): Action[] {
   const pick = dice.one(0, 0, 1, 2);
-  if (mayAsk && dice.chance(0.55)) {
+  if (/requireApproval|"Ask"/.test(soFar) && dice.chance(0.5)) {
     const [yes, no] = [{ do: 'approve', pick } as const, { do: 'deny', pick } as const];
     return dice.one<Action[]>([yes], [yes], [yes, no], [yes, no], [no], [no, yes]);
   }
-  if (hasControl && dice.chance(0.3)) return [{ do: dice.one('lose-control', 'regain-control') }];
-  if (dice.chance(0.45)) return [drawEdit(dice)];
+  if (soFar.includes('hasControl') && dice.chance(0.3))
+    return dice.one<Action[]>([{ do: 'lose-control' }], [{ do: 'lose-control' }, { do: 'regain-control' }]);
+  if (/"limit-\d","unit":"\w+","budget"/.test(soFar) && dice.chance(0.3)) return [{ do: 'top-up', pick }];
+  if (dice.chance(0.4)) return [drawEdit(dice)];
   const stop: Action = { do: 'stop', stop: drawStop(dice) };
-  if (dice.chance(0.35)) return dice.one<Action[]>([stop], [stop, { do: 'resume' }]);
-  if (dice.chance(0.08)) return [{ do: 'shutdown' }];
-  return [{ do: dice.one('abort', 'abort', 'top-up', 'resume', 'break-upstream'), pick }];
+  if (dice.chance(0.5)) return dice.one<Action[]>([stop], [stop], [stop, { do: 'resume' }]);
+  return [
+    {
+      do: dice.one('abort', 'abort', 'abort', 'resume', 'break-upstream', 'break-upstream', 'shutdown'),
+      pick,
+    },
+  ];
 }
 
 const METERED: Spec = {
@@ -267,23 +281,23 @@ const METERED: Spec = {
 /** The same seed gives the same scenario. */
 export function drawScenario(seed: number): Scenario {
   const dice = new Dice(seed);
-  const hasControl = dice.chance(0.1);
+  const hasControl = dice.chance(0.12);
+  // Features can hide each other's gaps, so some scenarios start with a single one.
+  const isBare = dice.chance(0.25);
   const policies = dice.some({
-    main: [1, () => dice.some(specFields(dice, 'main'))],
+    main: [1, () => (isBare ? { limits: [drawHoldingLimit(dice)] } : dice.some(specFields(dice, 'main')))],
     cluster: [0.15, () => dice.some(specFields(dice, 'cluster'))],
     meter: [hasControl ? 0 : 0.3, () => METERED],
   });
-  const steps: Scenario['steps'] = [];
+  const scenario: Scenario = { ...(hasControl && { hasControl }), policies, steps: [] };
   for (let rounds = dice.one(1, 2, 3); rounds > 0; rounds -= 1) {
     for (const call of dice.many(dice.one(2, 3, 4), () => drawCall(dice)))
-      steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });
-    for (let events = dice.one(1, 2, 3); events > 0; events -= 1) {
-      const mayAsk = /requireApproval|"Ask"/.test(JSON.stringify([policies, steps]));
-      for (const event of drawEvents(dice, mayAsk, hasControl))
-        steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
-    }
+      scenario.steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });
+    for (let events = dice.one(1, 2, 3); events > 0; events -= 1)
+      for (const event of drawEvents(dice, JSON.stringify(scenario)))
+        scenario.steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
   }
-  return { ...(hasControl && { hasControl }), policies, steps };
+  return scenario;
 }
 
 /** What is left of a value without one of its items or optional fields, at any depth. Large parts go first. */
