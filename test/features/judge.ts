@@ -581,7 +581,7 @@ function* uselessWaits(story: Story): Generator<Violation> {
     const first = story.trips.findLast(({ caller, at }) => caller === retry.caller && at < retry.at);
     const { ended } = retry;
     const told = first?.ended?.denial;
-    if (!first || !ended || retry.call.habit !== 'waits' || !isOfLimit(told) || !isOfLimit(ended.denial))
+    if (!first || !ended || retry.call.habit === 'hammers' || !isOfLimit(told) || !isOfLimit(ended.denial))
       continue;
     const isAlone = story.trips.every(
       (other) =>

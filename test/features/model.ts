@@ -87,8 +87,8 @@ export type Call = {
   restMs?: number;
   /** The upstream answers 503. */
   fails?: true;
-  /** Retries a denial after its wait; retries it too early; sends a history that grows without news. */
-  habit?: 'waits' | 'hammers' | 'loops';
+  /** Retries a denial after its wait; also repeats a call that passed; retries too early; sends a history that grows without news. */
+  habit?: 'waits' | 'repeats' | 'hammers' | 'loops';
 };
 
 export const isModelCall = ({ via }: Call): boolean => UPSTREAMS[via] === 'openai';

@@ -290,6 +290,12 @@ export function drawScenario(seed: number): Scenario {
     meter: [hasControl ? 0 : 0.3, () => METERED],
   });
   const scenario: Scenario = { ...(hasControl && { hasControl }), policies, steps: [] };
+  // A caller that is alone. Its short deadline makes limits deny it instead of holding it.
+  if (dice.chance(0.15))
+    return {
+      ...scenario,
+      steps: [{ do: 'call', call: { ...drawCall(dice), timeoutS: 4, habit: 'repeats' } }],
+    };
   for (let rounds = dice.one(1, 2, 3); rounds > 0; rounds -= 1) {
     for (const call of dice.many(dice.one(2, 3, 4), () => drawCall(dice)))
       scenario.steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });

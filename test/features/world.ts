@@ -245,10 +245,10 @@ class World {
   async #runCaller(call: Call, caller: number): Promise<void> {
     const { port, grpcTarget = '' } = this.#governed.sidecar;
     const record = (fact: Fact) => this.#record(fact);
-    for (let retries = 0, turns = 0; this.#closed === undefined; ) {
-      const id =
-        this.#upstream.calls.push(turns === 0 ? call : { ...call, uses: [], thinkMs: 0, restMs: 0 }) - 1;
-      const own = this.#upstream.calls[id] ?? call;
+    for (let retries = 0, answers = 0; this.#closed === undefined; ) {
+      const turns = call.habit === 'loops' ? answers : 0;
+      const own = turns === 0 ? call : { ...call, uses: [], thinkMs: 0, restMs: 0 };
+      const id = this.#upstream.calls.push(own) - 1;
       const controller = new AbortController();
       const { signal } = controller;
       this.#open.add(controller);
@@ -256,9 +256,9 @@ class World {
       const ending = await send({ id, caller, call: own, retries, turns, port, grpcTarget, signal, record });
       this.#open.delete(controller);
       record({ is: 'ended', id, ...ending });
-      const pauseMs = pauseAfter(call, ending, retries + turns);
+      const pauseMs = pauseAfter(call, ending, retries + answers);
       if (pauseMs === undefined) return;
-      [retries, turns] = ending.denial ? [retries + 1, turns] : [0, turns + 1];
+      [retries, answers] = ending.denial ? [retries + 1, answers] : [0, answers + 1];
       await sleep(pauseMs);
     }
   }
@@ -407,8 +407,9 @@ function subjectOf({ agent, user, what, shown, budget }: Listed): Subject | unde
 
 /** How long a caller waits before its next request; undefined if it sends none. */
 function pauseAfter(call: Call, { how, denial }: Ending, earlier: number): number | undefined {
-  if (call.habit === 'loops' && how === 'answered') return isModelCall(call) && earlier < 9 ? 10 : undefined;
-  if (call.habit === undefined || denial?.class !== 'THROTTLED') return undefined;
-  if (call.habit === 'hammers') return earlier < 5 ? 100 : undefined;
-  return earlier < 2 ? (denial.retryAfterMs ?? undefined) : undefined;
+  const mostAnswers = { loops: isModelCall(call) ? 9 : 0, repeats: 3, waits: 0, hammers: 0 };
+  if (call.habit === undefined) return undefined;
+  if (how === 'answered') return earlier < mostAnswers[call.habit] ? 10 : undefined;
+  if (denial?.class !== 'THROTTLED' || earlier >= (call.habit === 'waits' ? 2 : 5)) return undefined;
+  return call.habit === 'hammers' ? 100 : (denial.retryAfterMs ?? undefined);
 }
