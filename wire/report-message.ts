@@ -280,7 +280,7 @@ function readMetering(word: string): Metering {
 function readEnd({ id, used }: AskEnd): ReserveEnd {
   return {
     id: readWhole('ends.id', id, 1),
-    used: used.length === 0 ? undefined : readVector('ends.used', used),
+    used: used.length === 0 ? undefined : readVector('ends.used', used, readUsed),
   };
 }
 
@@ -292,8 +292,13 @@ function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
   };
 }
 
-function readVector(field: string, amounts: readonly number[]): CostVector {
-  const vector = createCostVector().map((_, at) => readAmount(field, amounts[at] ?? 0));
+/** NaN stands for the reserved amount. */
+function readUsed(field: string, amount: number): number {
+  return Number.isNaN(amount) ? amount : readAmount(field, amount);
+}
+
+function readVector(field: string, amounts: readonly number[], read = readAmount): CostVector {
+  const vector = createCostVector().map((_, at) => read(field, amounts[at] ?? 0));
   if (amounts.length < VECTOR_LENGTH) countInput(vector, 0);
   return vector;
 }

@@ -157,6 +157,13 @@ describe('a report', () => {
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
   });
 
+  it('may leave the use of some units as reserved', () => {
+    const report = readReport(
+      create(ShardReportSchema, { ...good, ends: [{ id: 1n, used: [Number.NaN, 5] }] }),
+    );
+    expect(report.ends[0]?.used?.slice(0, 2)).toEqual([Number.NaN, 5]);
+  });
+
   it('of a later version says what is known of it', () => {
     const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];

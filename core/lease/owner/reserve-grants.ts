@@ -1,6 +1,7 @@
 // The reserve requests that an owner has granted. A grant is sent only after its use is saved. While it is in flight it
 // still takes room in the bucket, so that a delayed burst cannot add to a refilled one.
 
+import { toAmount } from '../../call/cost.ts';
 import type { Chain } from '../../chain/chain.ts';
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import type { Decider } from '../../decide/decider.ts';
@@ -130,8 +131,11 @@ export class ReserveGrants {
     nowMs: number,
   ): void {
     slots.forEach((slot, at) => {
-      const units = used === undefined ? cost[chargeAt[at] as number] : used[unitAt[at] as number];
-      this.#shares.settled(sidecar, slot, units as number, nowMs);
+      const units = toAmount(
+        used?.[unitAt[at] as number] ?? Number.NaN,
+        cost[chargeAt[at] as number] as number,
+      );
+      this.#shares.settled(sidecar, slot, units, nowMs);
     });
   }
 }

@@ -39,7 +39,7 @@ export type ReserveRequest = {
   readonly isRunning: boolean;
 };
 
-/** Ends a reserve request, even one without a reply. `used` is what the call used; undefined means as reserved. */
+/** Ends a reserve request, even one without a reply. `used` is what the call used; undefined or NaN means as reserved. */
 export type ReserveEnd = { readonly id: number; readonly used: CostVector | undefined };
 
 /** Totals of a running call. `held` is what to keep reserved under learned limits; undefined means `usedSoFar`. */

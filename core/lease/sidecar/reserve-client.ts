@@ -349,7 +349,7 @@ function hasMore({ used }: FinalUse, charged: CostVector | undefined): boolean {
 function beyond(used: CostVector | undefined, charged: CostVector | undefined): CostVector | undefined {
   return charged === undefined
     ? used
-    : charged.map((amount, unit) => Math.max(0, (used?.[unit] ?? 0) - amount));
+    : charged.map((amount, unit) => Math.max(0, (used?.[unit] || 0) - amount));
 }
 
 function firstOf<Item>(items: ReadonlyMap<number, Item>): Item | undefined {

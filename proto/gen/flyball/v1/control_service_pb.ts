@@ -1435,7 +1435,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
   id: bigint;
 
   /**
-   * What the call used, by unit. If absent, it is charged as reserved.
+   * What the call used, by unit. If absent, it is charged as reserved. So is a unit that is NaN.
    *
    * @generated from field: repeated double used = 2;
    */
