@@ -241,6 +241,10 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
     // A yes that is on its way back cannot reach a control plane that is lost.
     if (hasLeft || story.has(['control-lost'], 0, at)) continue;
     const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
+    // docs/approvals.md: a yes is consumed while a later call of an answer waits, or an equal call of a request.
+    const isConsumed = ({ call }: Trip) =>
+      call.uses.filter((use) => isModelCall(call) || isAbout(subject, call, use)).length > 1;
+    if (own.some(isConsumed)) continue;
     const batch = own.findLast(({ call }) => call.uses.length > 1);
     yield found(`${batch ? 'batch' : 'call'}-kept-approval`, batch ?? own.at(-1), `deny gave "${outcome}"`);
   }

@@ -3,7 +3,8 @@ import { subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 //
 // Invariant: a call holds an approval only in the pass that allows it, or during a lookup before that pass. While it is
 // held for anything else it gives the approval back, so that a person can still withdraw it. It takes the approval
-// again when it has its reservations.
+// again when it has its reservations. The one exception: it keeps the approval while an equal call of its request waits
+// for a person, because that call would take it.
 
 import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import {
@@ -83,6 +84,8 @@ class Asking implements StepRun {
   readonly #admission: OpenAdmission;
   /** The calls that a person has approved, each with the function that gives its approval back while it holds it. */
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
+  /** The questions of the calls that were approved here. */
+  readonly #subjects = new WeakMap<PendingCall, string>();
   #asked: Asked | undefined;
 
   constructor(parts: ApprovalParts, admission: OpenAdmission) {
@@ -121,7 +124,9 @@ class Asking implements StepRun {
   }
 
   release(): void {
+    const awaited = this.#asked?.leave && this.#asked.subject;
     for (const [call, giveBack] of this.#approved) {
+      if (awaited !== undefined && this.#subjects.get(call) === awaited) continue;
       this.#approved.set(call, undefined);
       giveBack?.();
     }
@@ -233,6 +238,7 @@ class Asking implements StepRun {
     this.cancel();
     if (giveBack !== undefined) {
       this.#approved.set(call, giveBack);
+      this.#subjects.set(call, asked.subject);
       this.#asked = undefined;
     }
     return true;

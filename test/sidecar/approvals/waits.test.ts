@@ -49,7 +49,7 @@ function startGate(spec: object) {
     }
   };
   const approve = (): Promise<unknown> => keeper.answer({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
-  return { clock, keeper, opened, results, send, pass, approve };
+  return { clock, keeper, opened, results, submit, send, pass, approve };
 }
 
 it.each([
@@ -90,6 +90,22 @@ it('after a late yes a call is still held for its limits, until its time is over
     'allowed 210',
     'TOOL_RATE_EXCEEDED 210',
   ]);
+});
+
+it('two equal calls of one request pass after two yeses, and ask nothing meanwhile', async () => {
+  const { submit, keeper, pass, approve } = startGate(PAYMENTS);
+  const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
+  const results: string[] = [];
+  submit([request, request], ({ kind }) => results.push(kind));
+  await pass(1);
+  await approve();
+  for (let looks = 0; looks < 4; looks += 1) {
+    await pass(0.75);
+    expect([results, await keeper.list()]).toMatchObject([[], [{ state: 'open' }]]);
+  }
+  await approve();
+  await pass(1);
+  expect(results).toEqual(['allowed']);
 });
 
 function budgetOf(name: string, period: string, action: string) {
