@@ -596,7 +596,7 @@ function* uselessWaits(story: Story): Generator<Violation> {
     );
     if (isAlone && story.rules(first.at, ended.at).length === 1 && !mayBeShrunk(story, ended.at))
       yield found(
-        'waited-in-vain',
+        `${nounOf(retry.call)}-waited-in-vain`,
         retry,
         `${told.reason} with a wait of ${told.retryAfterMs} ms, then ${ended.denial.reason}`,
       );

@@ -253,7 +253,7 @@ function drawEvents(dice: Dice, soFar: string): Action[] {
   const pick = dice.one(0, 0, 1, 2);
   if (/requireApproval|"Ask"/.test(soFar) && dice.chance(0.5)) {
     const [yes, no] = [{ do: 'approve', pick } as const, { do: 'deny', pick } as const];
-    return dice.one<Action[]>([yes], [yes], [yes, no], [yes, no], [no], [no, yes]);
+    return dice.one<Action[]>([yes], [yes], [yes, no], [yes, no], [yes, yes, no], [no], [no, yes]);
   }
   if (soFar.includes('hasControl') && dice.chance(0.3))
     return dice.one<Action[]>([{ do: 'lose-control' }], [{ do: 'lose-control' }, { do: 'regain-control' }]);
@@ -282,10 +282,13 @@ const METERED: Spec = {
 export function drawScenario(seed: number): Scenario {
   const dice = new Dice(seed);
   const hasControl = dice.chance(0.12);
-  // Features can hide each other's gaps, so some scenarios start with a single one.
-  const isBare = dice.chance(0.25);
+  // Features can hide each other's gaps, so some scenarios start with only one or two.
+  const drawBare = () => ({
+    limits: [drawHoldingLimit(dice)],
+    ...dice.some({ requireApproval: [0.35, () => [{ tools: globsOf(dice) }]] }),
+  });
   const policies = dice.some({
-    main: [1, () => (isBare ? { limits: [drawHoldingLimit(dice)] } : dice.some(specFields(dice, 'main')))],
+    main: [1, () => (dice.chance(0.35) ? drawBare() : dice.some(specFields(dice, 'main')))],
     cluster: [0.15, () => dice.some(specFields(dice, 'cluster'))],
     meter: [hasControl ? 0 : 0.3, () => METERED],
   });
