@@ -6,6 +6,7 @@ import type { Call } from '../../core/call/call.ts';
 import { STRENGTHS } from '../../core/call/cost.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import { chargeAtOf } from '../../core/chain/chain.ts';
+import type { Preview } from '../../core/decide/decision.ts';
 import { toViolation } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
@@ -41,7 +42,7 @@ export function jointCalls(governor: Governor): AdmissionStep {
         planned = admission.calls;
         return planned.length < 2 ? undefined : plan(governor, planned);
       };
-      return { judge };
+      return { judge, review: (call, denial) => waitForAll(governor, admission.calls, call, denial) };
     },
   };
 }
@@ -53,7 +54,9 @@ function plan(governor: Governor, calls: readonly PendingCall[]): Verdict | unde
     const preview = governor.check({ ...pending.request, callerHash: () => 0 });
     if (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')
       return { kind: 'deny', call: pending, denial: preview.denial };
-    addDemands(demands, pending, bucketsOf(pending.request.call, preview.chain?.rules ?? []));
+    const buckets = bucketsOf(pending.request.call, preview.chain?.rules ?? []);
+    if (pending.request.whyAlsoPlain) pending.request = withoutCharged(pending.request, buckets, demands);
+    addDemands(demands, pending, buckets);
   }
   // An adaptive limit that has shrunk grows back, so waiting helps there.
   const excess = [...demands.values()].find(
@@ -62,13 +65,39 @@ function plan(governor: Governor, calls: readonly PendingCall[]): Verdict | unde
   return excess && { kind: 'deny', call: excess.call, denial: denyTooMany(excess) };
 }
 
+/** A denial whose wait is also enough for the calls after the denied one, if that is longer. */
+function waitForAll(
+  governor: Governor,
+  calls: readonly PendingCall[],
+  denied: PendingCall,
+  given: Denial,
+): Verdict | undefined {
+  if (given.class !== 'THROTTLED' || given.violations.length === 0) return undefined;
+  const check = (request: CallRequest): Preview =>
+    governor.check({ ...request, maxHoldMs: 0, callerHash: () => 0 });
+  const rulesOf = ({ request }: PendingCall): readonly LimitRule[] => check(request).chain?.rules ?? [];
+  const demands = new Map<string, JointDemand>();
+  for (const call of calls)
+    if (call.reservations.length === 0)
+      addDemands(demands, call, bucketsOf(call.request.call, rulesOf(call)));
+  let denial = given;
+  for (const { rule, call, units } of demands.values()) {
+    const cost = Array.from(call.request.cost);
+    cost[chargeAtOf(rule)] = units;
+    const countedBy = rulesOf(call).flatMap(({ id }) => (id === rule.id ? [] : [id]));
+    const joint = check({ ...call.request, cost, countedBy });
+    if (joint.kind === 'deny' && joint.denial.class !== 'EXHAUSTED' && joint.denial.waitMs > denial.waitMs)
+      denial = joint.denial;
+  }
+  return denial === given ? undefined : { kind: 'deny', call: denied, denial };
+}
+
 function addDemands(
   demands: Map<string, JointDemand>,
   pending: PendingCall,
   buckets: readonly Bucket[],
 ): void {
   const { whyAlsoPlain } = pending.request;
-  if (whyAlsoPlain) pending.request = withoutCharged(pending.request, buckets, demands);
   for (const { id, rule } of buckets) {
     const more = pending.request.cost[chargeAtOf(rule)] ?? 0;
     const { units = 0, call = pending } = demands.get(id) ?? {};

@@ -286,7 +286,12 @@ function isExceeded(story: Story, passes: Pass[], name: string, limit: Limit): b
       !(limit.max !== undefined && isOver(pass)) &&
       story.rules(pass.trip.at, moment.at).every(isSame),
   );
-  return counted.some((first, at) => counted.length - at > allowance(limit, moment.atMs - first.moment.atMs));
+  // docs/mcp.md: the calls of a batch are counted while it is held, and leave together.
+  const countedMs = (pass: Pass) => (nounOf(pass.trip.call) === 'batch' ? pass.trip : pass.moment).atMs;
+  return counted.some(
+    (_, at) =>
+      counted.length - at > allowance(limit, moment.atMs - Math.min(...counted.slice(at).map(countedMs))),
+  );
 }
 
 function* exceededLimits(story: Story): Generator<Violation> {
@@ -352,7 +357,9 @@ function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation
   const forRequest = !isAnswer || isWithheld(trip) ? promisedMs(call, all, false) : 0;
   const mostMs = forRequest + (isAnswer ? promisedMs(call, all, true) : 0);
   const heldMs = end.atMs - start.atMs;
-  if (heldMs > mostMs + POLL_MS)
+  // docs/distributed.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
+  const ownerMs = story.has(['control-lost'], 0, end.at) ? 2_000 : 0;
+  if (heldMs > mostMs + ownerMs + POLL_MS)
     yield found(
       `${isAnswer ? 'answer' : nounOf(call)}-held-too-long`,
       trip,

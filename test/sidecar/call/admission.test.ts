@@ -99,6 +99,20 @@ describe('the calls of one request', () => {
     ]);
   });
 
+  it('are told a wait after which all of them fit', () => {
+    const rule = createRule({
+      unit: 'ToolCalls',
+      shape: { capacity: 3, limit: 1, windowMs: 1_000 },
+      maxWaitMs: 0,
+    });
+    context.governor.apply({ revision: 2, rules: [rule], tools: [] });
+    for (const call of allowedOf(request('mail', 'mail', 'mail'))) call.settle(USED);
+    clock.advance(1_000);
+    const [denied] = request('mail', 'search', 'mail').results;
+    clock.advance(denied?.kind === 'denied' ? denied.recorded.denial.waitMs : 0);
+    expect([denied?.kind, request('mail', 'search', 'mail').results[0]?.kind]).toEqual(['denied', 'allowed']);
+  });
+
   it('may be thousands', () => {
     context.governor.apply({ revision: 2, rules: [], tools: [] });
     expect(allowedOf(request(...Array.from({ length: 5_000 }, () => 'mail')))).toHaveLength(5_000);
