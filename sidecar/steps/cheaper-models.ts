@@ -37,7 +37,7 @@ export function cheaperModels(governor: Governor): AdmissionStep {
       const judge = (): Verdict | undefined => {
         const { calls, content } = admission;
         const [call] = calls;
-        if (call === choice?.call) return undefined;
+        if (call === choice?.call) return choice?.isOutdated() ? { kind: 'rewritten' } : undefined;
         const mayChange = call?.request.call.kind === 'LLM' && calls.length === 1;
         choice = mayChange && content.model ? new ModelChoice(governor, call, content.model) : undefined;
         return choice?.start();
@@ -66,25 +66,49 @@ class ModelChoice {
   #offers: readonly ModelOffer[] = [];
   /** Undefined while the call has its original model. */
   #taken: ModelOffer | undefined;
+  /** The revision and the wait at which the choice was last checked. */
+  #checkedAt: string;
 
   constructor(governor: Governor, call: PendingCall, model: EditableModelCall) {
     this.call = call;
     this.#governor = governor;
     this.#model = model;
     this.#own = call.request;
+    this.#checkedAt = this.#moment;
+  }
+
+  get #moment(): string {
+    return `${this.#governor.active.policies.revision} ${this.call.waited.heldMs}`;
   }
 
   start(): Verdict | undefined {
+    return this.#take(this.#findFirst());
+  }
+
+  /** Whether the call would get another model if it arrived now. Checked once after each wait or change of policies. */
+  isOutdated(): boolean {
+    if (this.#checkedAt === this.#moment) return false;
+    this.#checkedAt = this.#moment;
+    const fresh = new ModelChoice(this.#governor, { ...this.call, request: this.#own }, this.#model);
+    const due = fresh.#findFirst();
+    if (due?.offer.with === this.#taken?.with) return false;
+    if (this.#taken === undefined || isForbidden(this.#preview(this.call.request))) return true;
+    if (fresh.#offers.some(({ spentPercent }) => spentPercent === undefined)) return false;
+    // A model that was taken after a denial stays while that denial would come again.
+    const preview = this.#preview(due?.request ?? this.#own);
+    return preview.kind !== 'deny' || offersInsteadOf(preview.denial, fresh.#offers).length === 0;
+  }
+
+  #findFirst(): Offered | undefined {
     const preview = this.#preview(this.#own);
     const { chain } = preview;
     // Changing the model must not bypass a rule that forbids the call.
-    if (chain === undefined || (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
-      return undefined;
+    if (chain === undefined || isForbidden(preview)) return undefined;
     this.#ownRules = chain.rules;
     this.#offers = offersFor(this.#own.call.model, chain.rules, (at) =>
       this.#governor.views.spentPercent(chain, at),
     );
-    return this.#take(this.#findDue());
+    return this.#findDue();
   }
 
   insteadOf(denial: Denial): Verdict | undefined {
@@ -180,4 +204,8 @@ class ModelChoice {
       ...(spentPercent !== undefined && { spentPercent }),
     };
   }
+}
+
+function isForbidden(preview: Preview): boolean {
+  return preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
 }

@@ -108,8 +108,11 @@ class JudgedConversation implements StepRun {
     if (wait !== undefined) return wait;
     const note = this.#note;
     this.#note = undefined;
-    if (!this.#watch.isEnforced) this.#headerText = undefined;
-    if (note === undefined || !this.#watch.isEnforced) return undefined;
+    if (note === undefined) return undefined;
+    if (!this.#watch.isEnforced) {
+      this.#headerText = undefined;
+      return undefined;
+    }
     content.model?.addNote(`[Flyball] ${note}`);
     return { kind: 'rewritten' };
   }

@@ -16,8 +16,8 @@ const DONE = { content: [{ type: 'text', text: 'Done.' }] };
 const ASKS = '  requireApproval: [{tools: [make_payment]}]\n';
 
 /** A sidecar whose only slot is taken until `free` is called. `rule` replaces the policy's other fields. */
-async function startBusy(rest = '') {
-  const governed = await startScripted(policyOf([ALONE], rest), PERSON);
+async function startBusy(rest = '', others: string[] = []) {
+  const governed = await startScripted(policyOf([ALONE, ...others], rest), PERSON);
   const first = fetch(`${governed.url}/upstream/raw/first`);
   await until(() => governed.upstream.calls, Boolean);
   const untilHeld = () => until(governed.metrics, (text) => /\nflyball_held_calls(\{.*\})? 1\n/.test(text));
@@ -82,6 +82,55 @@ it('a rule that arrives before the answer of a call in flight withholds its tool
   expect(JSON.parse(await answering).content).toMatchObject([
     { text: expect.stringContaining('was not run') },
   ]);
+});
+
+describe('the model of a held call', () => {
+  const [OPUS, HAIKU] = ['claude-opus-4-6', 'claude-haiku-4-5'];
+  const budget = (percent: number): string =>
+    `{name: all, unit: USD, match: {kinds: [LLM]}, budget: {limit: "1.00", period: Total}, cheaperModels: [{fromSpentPercent: ${percent}, replace: "claude-opus-*", with: ${HAIKU}}]}`;
+  const spent = { content: [], model: OPUS, usage: { input_tokens: 1, output_tokens: 16_000 } };
+  const askOpus = (busy: { url: string }) =>
+    post(busy, PLAIN.anthropic, { model: OPUS }, { headers: PATIENT });
+
+  it('follows what was spent while it waited', async () => {
+    const busy = await startBusy('', [budget(30)]);
+    await busy.free();
+    const first = askOpus(busy);
+    await until(
+      () => busy.upstream.calls,
+      (calls) => calls === 2,
+    );
+    const second = askOpus(busy);
+    await busy.untilHeld();
+    expect([await busy.answer(spent), await busy.answer(DONE)]).toMatchObject([
+      { model: OPUS },
+      { model: HAIKU },
+    ]);
+    await Promise.all([first, second]);
+  });
+
+  it.each([
+    [HAIKU, 200],
+    [OPUS, 403],
+  ])('is chosen again when %s is forbidden', async (model, status) => {
+    const busy = await startBusy('', [budget(30)]);
+    await busy.free();
+    await Promise.all([askOpus(busy), busy.answer(spent)]);
+    const running = fetch(`${busy.url}/upstream/raw/second`);
+    await until(
+      () => busy.upstream.calls,
+      (calls) => calls === 3,
+    );
+    const held = askOpus(busy);
+    await busy.untilHeld();
+    await busy.rule('', [
+      budget(30),
+      `{name: no, unit: Requests, match: {models: [${model}]}, rates: [{limit: 0, window: 1s}]}`,
+    ]);
+    await Promise.all([running, busy.answer({})]);
+    if (status === 200) expect(await busy.answer(DONE)).toMatchObject({ model: OPUS });
+    expect((await held).status).toBe(status);
+  });
 });
 
 describe('a held tool call', () => {
