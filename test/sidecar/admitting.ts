@@ -57,5 +57,5 @@ export function startAdmitting(clock: Clock, given: AdmittingOptions = {}) {
     admission.submit({ requests, decided });
     return admission;
   };
-  return { governor, submit };
+  return { governor, context, submit };
 }

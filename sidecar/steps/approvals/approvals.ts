@@ -1,5 +1,4 @@
 // The step that asks a person: about a tool call before any limit, and about a budget after it has denied a call.
-import { subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 //
 // Invariant: a call holds an approval only in the pass that allows it, or during a lookup before that pass. While it is
 // held for anything else it gives the approval back, so that a person can still withdraw it. It takes the approval
@@ -20,6 +19,7 @@ import { showCall } from '../../../core/approval/shown-call.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
 import type { Clock } from '../../../runtime/clock.ts';
+import { subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 import type {
   AdmissionStep,
   OpenAdmission,
@@ -214,6 +214,8 @@ class Asking implements StepRun {
       this.#asked = { call, subject, reply: undefined, leave: undefined };
     const asked = this.#asked;
     asked.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
+      // An answer about a budget says nothing about the approval of the tool.
+      if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
       if (this.#receive(asked, policy, verdict, giveBack)) this.#admission.wake();
     });
     if (asked.leave === undefined) asked.reply = { verdict: { kind: 'full', id: '', by: '' } };
@@ -229,10 +231,8 @@ class Asking implements StepRun {
   ): boolean {
     const { call, reply } = asked;
     asked.reply = { verdict: verdict ?? reply?.verdict };
-    if (verdict?.kind !== 'yes') {
-      this.#approved.delete(call);
+    if (verdict?.kind !== 'yes')
       return reply === undefined || (verdict !== undefined && verdict.kind !== 'open');
-    }
     const detail = `allowed by ${verdict.by} in the approval request ${verdict.id}`;
     call.waited = { ...call.waited, heldFor: { policy, detail } };
     this.cancel();

@@ -31,7 +31,7 @@ function startGate(spec: object) {
   });
   const opened: string[] = [];
   const parked = new ParkedCalls(keeper, clock, (_, id) => opened.push(id));
-  const { governor, submit } = startAdmitting(clock, { parked });
+  const { governor, context, submit } = startAdmitting(clock, { parked });
   governor.apply(planOf(spec));
   const results: [string, number][] = [];
   const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')) =>
@@ -49,7 +49,7 @@ function startGate(spec: object) {
     }
   };
   const approve = (): Promise<unknown> => keeper.answer({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
-  return { clock, keeper, opened, results, submit, send, pass, approve };
+  return { clock, context, keeper, opened, results, submit, send, pass, approve };
 }
 
 it.each([
@@ -165,4 +165,19 @@ it('one yes is enough for what a call lacks of a sum, and its amount does not gi
   await approve();
   await pass(1);
   expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
+});
+
+it('a call keeps the yes for its tool while a person is asked about its budget', async () => {
+  const { send, pass, approve, opened, results } = startGate({
+    ...PAYMENTS,
+    limits: [budgetOf('day', 'Day', 'Ask')],
+  });
+  send(undefined, arriving('search'));
+  send();
+  for (let answers = 0; answers < 2; answers += 1) {
+    await pass(1);
+    await approve();
+  }
+  await pass(1);
+  expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
 });
