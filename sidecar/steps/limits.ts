@@ -20,6 +20,8 @@ export function ownLimits(governor: Governor): AdmissionStep {
   const next: NextRequest = (call) => {
     const { request } = call;
     if (call.reservations.length > 0) return undefined;
+    // A call that was denied or held before may still have its match.
+    call.undo?.();
     const match = countedCalls.take(request.call);
     call.undo = match?.undo;
     return match === undefined ? request : { ...request, countedBy: match.rules };

@@ -8,7 +8,7 @@ import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
 import { ParkedCalls } from '../../../sidecar/steps/approvals/parked-calls.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
-import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { arriving, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
@@ -180,4 +180,20 @@ it('a call keeps the yes for its tool while a person is asked about its budget',
   }
   await pass(1);
   expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
+});
+
+it('a call that was counted in an answer is not counted again after a question about another budget', async () => {
+  const { send, pass, approve, results } = startGate({
+    limits: [
+      { ...budgetOf('payments', 'Hour', 'Deny'), match: { tools: ['pay'] } },
+      { ...budgetOf('of-server', 'Day', 'Ask'), per: ['upstream'] },
+    ],
+  });
+  send(undefined, arriving('search'));
+  send(undefined, fromModel('pay'));
+  send(undefined, arriving('pay'));
+  await pass(1);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
 });
