@@ -5,6 +5,7 @@ import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createToolCost } from '../../core/call/cost.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { hashString } from '../../core/common/hash-string.ts';
+import type { Preview } from '../../core/decide/decision.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { Admission, type AdmissionContext } from '../call/admission.ts';
@@ -53,7 +54,8 @@ type AnsweredCall = {
   denied?: RecordedDenial | undefined;
   /** Set once it is allowed: its calls, each with the limits that have counted it. */
   counted?: readonly CallRequest[];
-  wasApproved?: boolean;
+  /** Those of `counted` that a person has approved. */
+  approved?: readonly CallRequest[];
 };
 
 export class ToolDecisions {
@@ -104,7 +106,7 @@ export class ToolDecisions {
     this.#admission.submit({
       requests,
       decided: (result) => {
-        if (result.kind === 'allowed') handOver(answered, requests, result.allowed);
+        if (result.kind === 'allowed') this.#handOver(answered, requests, result.allowed);
         else
           answered.denied = {
             ...result.recorded,
@@ -117,15 +119,29 @@ export class ToolDecisions {
     return !isLater;
   }
 
+  #handOver(answered: AnsweredCall, requests: readonly CallRequest[], allowed: readonly AllowedCall[]): void {
+    answered.counted = requests.map((request, at) => ({
+      ...request,
+      countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
+    }));
+    // The person may have approved only a budget. Then no rule holds the call once it is counted.
+    answered.approved = answered.counted.filter(
+      (request, at) => allowed[at]?.decided.waited.heldFor && this.#previewOf(request) === 'hold',
+    );
+    for (const call of allowed) call.settle(HANDED_OVER);
+  }
+
   /** Whether an allowed call would not be allowed at once under the rules that are active now. */
-  #isOutdated({ denied, counted = [], wasApproved }: AnsweredCall): boolean {
-    const previews = counted.map((request) =>
-      this.#context.admissions.preview({ ...request, callerHash: () => 0 }),
-    );
-    return (
-      denied === undefined &&
-      previews.some(({ kind }) => kind === 'deny' || (kind === 'hold' && !wasApproved))
-    );
+  #isOutdated({ denied, counted = [], approved = [] }: AnsweredCall): boolean {
+    const objects = (request: CallRequest): boolean => {
+      const kind = this.#previewOf(request);
+      return kind === 'deny' || (kind === 'hold' && !approved.includes(request));
+    };
+    return denied === undefined && counted.some(objects);
+  }
+
+  #previewOf(request: CallRequest): Preview['kind'] {
+    return this.#context.admissions.preview({ ...request, callerHash: () => 0 }).kind;
   }
 
   /**
@@ -217,19 +233,6 @@ export class ToolDecisions {
       maxOutputTokens: 0,
     };
   }
-}
-
-function handOver(
-  answered: AnsweredCall,
-  requests: readonly CallRequest[],
-  allowed: readonly AllowedCall[],
-): void {
-  answered.wasApproved ||= allowed.some(({ decided }) => decided.waited.heldFor !== undefined);
-  answered.counted = requests.map((request, at) => ({
-    ...request,
-    countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
-  }));
-  for (const call of allowed) call.settle(HANDED_OVER);
 }
 
 function digestOf({ agent, user, session, tool }: Call): number {

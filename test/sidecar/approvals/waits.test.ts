@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { MCP_HOLD } from '../../../sidecar/mcp/protocol.ts';
+import { type ModelCaller, ToolDecisions } from '../../../sidecar/model-tools/tool-decisions.ts';
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
 import { ParkedCalls } from '../../../sidecar/steps/approvals/parked-calls.ts';
@@ -196,4 +197,25 @@ it('a call that was counted in an answer is not counted again after a question a
   await approve();
   await pass(1);
   expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
+});
+
+it('a yes for a budget does not approve a tool call of an answer under a later rule', async () => {
+  const limits = [
+    { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
+    { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },
+  ];
+  const { context, keeper, send, pass, approve } = startGate({ limits });
+  for (const tool of ['pay', 'search']) send(undefined, arriving(tool));
+  const hold = holdWith({ 'x-stainless-timeout': '600' });
+  const { connection } = REPEATABLE.toRepeatable();
+  const caller = { call: fromModel('pay'), hold, connection } as ModelCaller;
+  const calls = ['pay', 'search'].map((tool) => ({ part: {}, names: [tool], args: {}, index: 0 }));
+  const decided = vi.fn();
+  new ToolDecisions(context, caller).decide(calls, decided);
+  await pass(1);
+  await approve();
+  await pass(1);
+  context.governor.apply({ ...planOf({ limits, ...PAYMENTS }), revision: 2 });
+  await pass(10);
+  expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
