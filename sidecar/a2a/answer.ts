@@ -2,10 +2,10 @@
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import { fieldValue } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import { KeySearch } from '../protocol/json/key-search.ts';
 import { SseEvents } from '../protocol/read-answer/sse-events.ts';
+import { isEventStream } from '../response/edited-response.ts';
 import { MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
 import { toId } from './request.ts';
 
@@ -81,10 +81,11 @@ export class NewsReader {
   #bytes = 0;
 
   constructor({ fields }: ResponseHead, seen: (news: A2aNews) => void) {
-    const isEvents = /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
     this.#seen = seen;
     // A piece of an event may be overwritten after the call.
-    this.#events = isEvents ? new SseEvents((piece) => this.#keep(Buffer.from(piece))) : undefined;
+    this.#events = isEventStream(fields)
+      ? new SseEvents((piece) => this.#keep(Buffer.from(piece)))
+      : undefined;
   }
 
   push(data: Buffer): void {

@@ -6,8 +6,8 @@ import { toBackpressure } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import { toToolResultText } from '../../core/denial/tool-result.ts';
+import { malformed } from '../call/denials.ts';
 import { toDenialResponse as toHttpAnswer } from '../protocol/http/denial-response.ts';
-import type { RpcId } from '../protocol/http/json-rpc.ts';
 import { applySplices, type Splice } from '../protocol/json/body-splice.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonKeyTable } from '../protocol/json/json-keys.ts';
@@ -33,14 +33,9 @@ const JSON_TYPE = ['content-type', 'application/json'] as const;
 const IN_BATCH =
   'This call was sent in a batch that failed as a whole, so the reason may be that of another call. Send them one at a time.';
 
-export const HEADERS_DIFFER: Denial = {
-  class: 'INVALID',
-  reason: 'MALFORMED_REQUEST',
-  waitMs: 0,
-  violations: [],
-  detail:
-    'The headers Mcp-Method and Mcp-Name must name the method of the body, and its tool, task, prompt or resource.',
-};
+export const HEADERS_DIFFER = malformed(
+  'The headers Mcp-Method and Mcp-Name must name the method of the body, and its tool, task, prompt or resource.',
+);
 
 /** Replaces a stream that only listens. It ends at once, and the client reconnects a second later. */
 export const LISTEN_LATER: HttpResponse = {
@@ -92,15 +87,6 @@ export function toErrorResult(text: string): object {
   return { resultType: 'complete', isError: true, content: [{ type: 'text', text }] };
 }
 
-/** Answers one request with this result. */
-function toResultResponse(id: RpcId, result: object): HttpResponse {
-  return {
-    status: 200,
-    headers: [JSON_TYPE, ['cache-control', 'no-store']],
-    body: JSON.stringify({ jsonrpc: '2.0', id, result }),
-  };
-}
-
 /** The entry in `resources/list`. */
 const LIMITS_RESOURCE = {
   uri: 'flyball://limits',
@@ -118,7 +104,9 @@ export function toLimitsResponse(
   if (isBatch || first?.id === undefined || first.method !== 'resources/read' || first.params.uri !== uri)
     return undefined;
   const contents = [{ uri, mimeType, text: JSON.stringify(limits()) }];
-  return toResultResponse(first.id, { resultType: 'complete', cacheScope: 'private', ttlMs: 0, contents });
+  const result = { resultType: 'complete', cacheScope: 'private', ttlMs: 0, contents };
+  const body = JSON.stringify({ jsonrpc: '2.0', id: first.id, result });
+  return { status: 200, headers: [JSON_TYPE, ['cache-control', 'no-store']], body };
 }
 
 const KEYS = new JsonKeyTable(['result', 'tools', 'resources', 'nextCursor', 'content']);

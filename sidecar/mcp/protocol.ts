@@ -158,7 +158,7 @@ function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolB
   const calls = callsOf(head, mcp, unrun);
   return {
     calls: isKnown ? confirmedCallsOf(head, calls) : unconfirmedCallsOf(head, mcp, calls, body),
-    message: callsTool(mcp) ? watchedBy(unrun, message) : message,
+    message: callsTool(mcp) ? { ...message, onData: (data) => unrun.push(data) } : message,
     edit,
   };
 }
@@ -183,10 +183,6 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
     isListening:
       !isBatch && (method === 'GET' ? !resumesStream(fields) : only?.method === 'subscriptions/listen'),
   };
-}
-
-function watchedBy(unrun: UnrunRequests, message: ToolMessage): ToolMessage {
-  return { ...message, onData: (data) => unrun.push(data) };
 }
 
 function callsTool({ messages }: McpBody): boolean {

@@ -11,7 +11,7 @@ import { readJson } from '../protocol/http/json-body.ts';
 import { answersTo, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
-import { MessageStream } from '../response/edited-response.ts';
+import { isEventStream, MessageStream } from '../response/edited-response.ts';
 import { type BufferedResponse, MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
 import { toNotTaken } from '../tasks/task-protocol.ts';
 import type { SendRequest, TaskOutcome } from '../tasks/task-request.ts';
@@ -182,10 +182,6 @@ export class EventCursor {
   }
 }
 
-function isEventStream(fields: Fields): boolean {
-  return /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
-}
-
 /** Whether it is the result of the request with this id, or its error. */
 function isResponseTo(id: RpcId, message: JsonMap): boolean {
   return answersTo(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
@@ -212,12 +208,8 @@ const DENYING = [401, 403, 404];
 
 /** The outcome of a task, from the response of its server. Never throws. */
 export function toOutcome(id: RpcId, { status, fields, body }: WholeResponse): TaskOutcome {
-  const kept = [
-    'content-type',
-    'application/json',
-    'flyball-decision',
-    fieldValue(fields, 'flyball-decision') ?? '',
-  ];
+  const decisionId = fieldValue(fields, 'flyball-decision') ?? '';
+  const kept = ['content-type', 'application/json', 'flyball-decision', decisionId];
   // Some gateways compress responses regardless of Accept-Encoding.
   const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
   let outcome: TaskOutcome | undefined;

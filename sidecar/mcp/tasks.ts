@@ -113,10 +113,8 @@ function toUnknownTask(response: Buffer): Buffer {
   });
 }
 
-function termsOf({ governor, target }: IncomingCall, tool: string | undefined) {
-  return tool === undefined
-    ? undefined
-    : governor.active.policies.toolPolicies.longRunningOf(namesOfTool(tool, target.upstream).map(cleanId));
+function termsOf({ governor, target }: IncomingCall, tool: string) {
+  return governor.active.policies.toolPolicies.longRunningOf(namesOfTool(tool, target.upstream).map(cleanId));
 }
 
 function toTaskRequest(

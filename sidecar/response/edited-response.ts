@@ -54,7 +54,7 @@ export class EditedResponse implements ResponseWriter {
       this.#response.begin(status, fields, reason);
       return;
     }
-    const isEvents = /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
+    const isEvents = isEventStream(fields);
     this.#stream = new MessageStream(isEvents ? 'events' : 'json', this.#edit, this.#maxBytes);
     if (isEvents)
       this.#response.begin(
@@ -187,4 +187,8 @@ function editEvent(event: Buffer, edit: MessageEdit): Buffer {
     text.replace(DATA_LINE, (_, field: string, __, end: string) => field + (values.pop() ?? '') + end),
     'latin1',
   );
+}
+
+export function isEventStream(fields: Fields): boolean {
+  return /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
 }
