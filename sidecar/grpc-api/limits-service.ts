@@ -44,7 +44,7 @@ import {
   unknownReservation,
 } from './request-errors.ts';
 import { MAX_TTL_MS } from './reservation-registry.ts';
-import { ReserveCall, type ReserveContext, repeatableOf } from './reserve-call.ts';
+import { type ReserveContext, repeatableOf, reserveCall } from './reserve-call.ts';
 import { toStandingMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
 
@@ -92,15 +92,15 @@ function reserve(
   }
   context.roster.take(read.requested.call.agent);
   const trace = context.tracing?.ofReserve((name) => rpc.metadata.get(name).join(',') || undefined);
-  const call = new ReserveCall(context, {
+  reserveCall(context, {
     connection,
     request,
     requested: trace ? { ...read.requested, call: { ...read.requested.call, trace } } : read.requested,
     deadlineMs: Number(rpc.getDeadline()),
     libraryRetries: () => retriesOf(rpc.metadata),
+    onCancelled: (listener) => rpc.on('cancelled', listener),
     reply,
   });
-  if (call.start()) rpc.on('cancelled', () => call.cancelled());
 }
 
 function settle(
@@ -176,13 +176,7 @@ function check(
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return admissions.deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
-  const preview = admissions.preview({
-    call,
-    cost,
-    metering,
-    maxHoldMs: MAX_HOLD_MS,
-    callerHash,
-  });
+  const preview = admissions.preview({ call, cost, metering, maxHoldMs: MAX_HOLD_MS, callerHash });
   reply(null, toCheckResponse(preview, governor));
 }
 

@@ -20,7 +20,7 @@ import { toStandingMessage } from './standing-message.ts';
 export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };
 
 /** A parsed request, and the callback for its response. */
-export type ReserveArguments = {
+type ReserveArguments = {
   readonly connection: GrpcConnection;
   readonly request: ReserveRequest;
   readonly requested: RequestedCall;
@@ -28,88 +28,70 @@ export type ReserveArguments = {
   readonly deadlineMs: number;
   /** How often the gRPC library itself has sent this call before. */
   libraryRetries(): number;
+  /** Calls `listener` when the caller cancels or disconnects. */
+  onCancelled(listener: () => void): void;
   readonly reply: sendUnaryData<ReserveResponse>;
 };
 
-/** A call that has claimed room for a reservation. */
-export class ReserveCall {
-  readonly #context: ReserveContext;
-  readonly #given: ReserveArguments;
-  readonly #admission: Admission;
+/** Decides a call that has claimed room for a reservation, and responds at once or after a hold. */
+export function reserveCall(context: ReserveContext, given: ReserveArguments): void {
+  const { requested, connection, request, deadlineMs } = given;
+  const { call, cost, metering } = requested;
+  const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
+  const timeoutMs = deadlineMs - context.clock.wallMs();
+  const askedMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
+  const wanted = {
+    call,
+    cost,
+    metering,
+    toRepeatable: () => repeatableOf(call, connection, request.attempt),
+    maxHoldMs: Math.min(askedMs, holdBoundMs(timeoutMs)),
+    personWaitMs: hasDeadline ? Math.min(askedMs, personWaitBoundMs(timeoutMs)) : undefined,
+    isPatient: hasDeadline,
+    isHeldFirst: hasDeadline,
+  };
+  const admission = new Admission(context);
+  admission.submit({
+    requests: [wanted],
+    decided: (result) => {
+      if (result.kind === 'denied') sendDenial(context, given, result.recorded);
+      else for (const allowed of result.allowed) sendAllowed(context, given, allowed);
+    },
+  });
+  if (!admission.isHeld) return;
+  given.onCancelled(() => {
+    if (admission.isHeld) context.reservations.release(connection);
+    admission.abandon();
+  });
+}
 
-  constructor(context: ReserveContext, given: ReserveArguments) {
-    this.#context = context;
-    this.#given = given;
-    this.#admission = new Admission(context);
-  }
-
-  /** Decides the call or starts to hold it. Returns true if it is held; then call `cancelled` if the caller leaves. */
-  start(): boolean {
-    const { requested, connection, request, deadlineMs } = this.#given;
-    const { call, cost, metering } = requested;
-    const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
-    const wanted = {
-      call,
-      cost,
-      metering,
-      toRepeatable: () => repeatableOf(call, connection, request.attempt),
-      maxHoldMs: this.#waitMs(holdBoundMs),
-      personWaitMs: hasDeadline ? this.#waitMs(personWaitBoundMs) : undefined,
-      isPatient: hasDeadline,
-      isHeldFirst: hasDeadline,
-    };
-    this.#admission.submit({
-      requests: [wanted],
-      decided: (result) => {
-        if (result.kind === 'denied') this.#deny(result.recorded);
-        else for (const allowed of result.allowed) this.#allow(allowed);
-      },
-    });
-    return this.#admission.isHeld;
-  }
-
-  /** The caller has cancelled or disconnected. Does nothing if the call was already answered. */
-  cancelled(): void {
-    if (this.#admission.isHeld) this.#context.reservations.release(this.#given.connection);
-    this.#admission.abandon();
-  }
-
-  #allow(allowed: AllowedCall): void {
-    const { reservations, governor } = this.#context;
-    const { connection, request, requested, reply } = this.#given;
-    if (!connection.isOpen) {
-      reservations.release(connection);
-      allowed.abandon();
-      return;
-    }
-    const { reserved, tool } = requested;
-    const reservationId = reservations.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
-    const tightest = governor.views.tightest(allowed.chain);
-    const response: ReserveResponse = {
-      $typeName: 'flyball.v1.ReserveResponse',
-      reservationId,
-      decisionId: allowed.id,
-      heldMs: allowed.decided.waited.heldMs,
-    };
-    if (tightest !== undefined) response.tightest = toStandingMessage(tightest.standing);
-    reply(null, response);
-    allowed.record();
-  }
-
-  #deny({ denial, decisionId }: RecordedDenial): void {
-    const { clock, reservations } = this.#context;
-    const { deadlineMs, connection, request, reply } = this.#given;
+function sendAllowed(context: ReserveContext, given: ReserveArguments, allowed: AllowedCall): void {
+  const { reservations, governor } = context;
+  const { connection, request, requested, reply } = given;
+  if (!connection.isOpen) {
     reservations.release(connection);
-    const remainingMs = deadlineMs - clock.wallMs();
-    const attempt = 1 + Math.max(request.attempt ?? 0, this.#given.libraryRetries());
-    reply(toGrpcDenial(denial, { decisionId, attempt, remainingMs }));
+    allowed.abandon();
+    return;
   }
+  const { reserved, tool } = requested;
+  const reservationId = reservations.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
+  const tightest = governor.views.tightest(allowed.chain);
+  const response: ReserveResponse = {
+    $typeName: 'flyball.v1.ReserveResponse',
+    reservationId,
+    decisionId: allowed.id,
+    heldMs: allowed.decided.waited.heldMs,
+  };
+  if (tightest !== undefined) response.tightest = toStandingMessage(tightest.standing);
+  reply(null, response);
+  allowed.record();
+}
 
-  #waitMs(boundOf: (patienceMs: number) => number): number {
-    const { request, deadlineMs } = this.#given;
-    const boundMs = boundOf(deadlineMs - this.#context.clock.wallMs());
-    return Math.min(boundMs, request.maxHoldMs ?? boundMs);
-  }
+function sendDenial(context: ReserveContext, given: ReserveArguments, recorded: RecordedDenial): void {
+  context.reservations.release(given.connection);
+  const remainingMs = given.deadlineMs - context.clock.wallMs();
+  const attempt = 1 + Math.max(given.request.attempt ?? 0, given.libraryRetries());
+  given.reply(toGrpcDenial(recorded.denial, { decisionId: recorded.decisionId, attempt, remainingMs }));
 }
 
 /** The parts of a call by which a retry from the same caller is recognised. */
