@@ -12,7 +12,7 @@ import type { Fields } from '../http1/fields.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 import type { SettledCall } from './call-observer.ts';
-import type { CallRequest } from './call-request.ts';
+import type { CallRequest, UnqueuedRequest } from './call-request.ts';
 import type { Deadline, WaitKind } from './deadline.ts';
 import type { ReturningCaller } from './denied-callers.ts';
 import type { Waited } from './waited.ts';
@@ -22,7 +22,7 @@ export interface AdmissionStep {
   /** Starts the step's work on one request. Undefined while no active rule needs the step: it is asked again. */
   begin(admission: OpenAdmission): StepRun | undefined;
   /** A dry run: what becomes of `later`, the preview by the steps after this one. */
-  preview?(request: DecideRequest, later: Preview): Preview;
+  preview?(request: UnqueuedRequest, later: Preview): Preview;
 }
 
 /** A step's work on one request. Each of the first three methods returns undefined if it has no objection. */

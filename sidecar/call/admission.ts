@@ -4,7 +4,6 @@
 // change of the rules, a new pass starts at the first step. So a call is judged by the rules that are active when it
 // leaves, and no step needs to know what another one waits for.
 
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Preview } from '../../core/decide/decision.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -19,7 +18,7 @@ import type {
 } from './admission-step.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
-import type { CallRequest } from './call-request.ts';
+import type { CallRequest, UnqueuedRequest } from './call-request.ts';
 import { Deadline } from './deadline.ts';
 import { stopping } from './denials.ts';
 import { DeniedCallers, toReturningCaller } from './denied-callers.ts';
@@ -72,7 +71,7 @@ export class Admissions {
   }
 
   /** A dry run of all steps: charges nothing, holds nothing and asks nobody. */
-  preview(request: DecideRequest): Preview {
+  preview(request: UnqueuedRequest): Preview {
     const byLimits = this.#governor.check(request);
     return this.steps.reduceRight((later, step) => step.preview?.(request, later) ?? later, byLimits);
   }

@@ -3,6 +3,9 @@
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 
+/** A call that takes no place in the retry queue, so its caller need not be known. */
+export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> & Partial<Pick<DecideRequest, 'callerHash'>>;
+
 /** A call to decide. */
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'heldMs' | 'terms'> & {
   /** Describes the call so that its retry can be recognized. Called only if the call does not fit. */

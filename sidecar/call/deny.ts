@@ -12,7 +12,6 @@ import { AT_ONCE, type Waited } from './waited.ts';
 export type DenialToRecord = {
   readonly call: Call;
   readonly denial: Denial;
-  readonly id?: string;
   readonly waited?: Waited;
   /** See `DecidedCall`. */
   readonly decidingMs?: number;
@@ -22,21 +21,16 @@ export type DenialToRecord = {
 /** What the caller receives. */
 export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
+const UNCHARGED = { charged: undefined, shadow: undefined };
+
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DenialToRecord,
+  { call, denial, waited = AT_ONCE, decidingMs = 0, modelChange }: DenialToRecord,
 ): RecordedDenial {
-  const rest = { charged: undefined, shadow: undefined, modelChange };
-  observer.decided({
-    id,
-    call,
-    revision: governor.active.policies.revision,
-    denial,
-    waited,
-    decidingMs,
-    ...rest,
-  });
+  const id = nextDecisionId();
+  const { revision } = governor.active.policies;
+  observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, ...UNCHARGED });
   return { denial: withGuessSaid(denial, call), decisionId: id };
 }
 

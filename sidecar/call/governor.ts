@@ -18,6 +18,7 @@ import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { ActiveRules, type PlannedPolicies } from './active-rules.ts';
+import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { DelegatedPolicies } from './delegated-policies.ts';
@@ -88,16 +89,16 @@ export class Governor {
   }
 
   /** A dry run of `decide`: charges nothing, holds nothing and takes no queue position. */
-  check(request: DecideRequest): Preview {
+  check(request: UnqueuedRequest): Preview {
     const { countedBy = this.countedCalls.peek(request.call) } = request;
-    return this.#decider.check({ ...request, countedBy }, this.#now());
+    return this.#decider.check({ callerHash: () => 0, ...request, countedBy }, this.#now());
   }
 
   /**
    * Charges tool calls that have already happened, into debt if necessary. If an owner is unavailable, only the limits
    * and shares of this process are charged.
    */
-  charge(request: DecideRequest, calls = 1): void {
+  charge(request: UnqueuedRequest, calls = 1): void {
     const { call } = request;
     const charged = new Set(this.#chargeOne(request, calls).map((rule) => bucketIdOf(rule, call)));
     for (const payer of call.delegation?.payers ?? []) {
@@ -108,10 +109,10 @@ export class Governor {
   }
 
   /** Returns the rules that apply. */
-  #chargeOne(request: DecideRequest, calls: number): readonly LimitRule[] {
+  #chargeOne(request: UnqueuedRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A call that reserves nothing is allowed at every level. Settling it then charges the whole use.
-    const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
+    const free = { ...request, cost: NO_COST, maxHoldMs: 0, callerHash: () => 0 };
     const chargeHere = (terms?: SharedTerms): void => {
       const { reservation } = this.#persistence.locked(() =>
         this.#decider.resume({ ...free, terms }, this.#now()),

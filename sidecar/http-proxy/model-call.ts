@@ -156,7 +156,7 @@ export class ModelCall {
     const read = { facts: { ...NOT_READ, body }, isUnreadable: true };
     const { request } = this.#request.meter(NO_FACTS, read);
     const { governor, maxBodyBytes } = this.#context;
-    const preview = governor.check({ ...request, callerHash: () => 0 });
+    const preview = governor.check(request);
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
     // The rule that forbids the call might not match if the body were known, for example its model.
     if (isForbidden && governor.active.stopOf(request.call) === undefined)

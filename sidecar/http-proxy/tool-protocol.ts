@@ -135,13 +135,7 @@ export class ToolHead {
 
   /** The limits that match a call. Undefined if it is denied before they are looked up. */
   chainOf(call: Call): Chain | undefined {
-    return this.governor.check({
-      call,
-      cost: NO_COST,
-      metering: 'complete',
-      maxHoldMs: 0,
-      callerHash: () => 0,
-    }).chain;
+    return this.governor.check({ call, cost: NO_COST, metering: 'complete', maxHoldMs: 0 }).chain;
   }
 }
 

@@ -3,14 +3,12 @@
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createToolCost } from '../../core/call/cost.ts';
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { hashString } from '../../core/common/hash-string.ts';
-import type { Preview } from '../../core/decide/decision.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { Admission, type AdmissionContext } from '../call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../call/allowed-call.ts';
-import type { CallRequest } from '../call/call-request.ts';
+import type { CallRequest, UnqueuedRequest } from '../call/call-request.ts';
 import { USUAL_PATIENCE_MS } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
@@ -120,13 +118,14 @@ export class ToolDecisions {
   }
 
   #handOver(answered: AnsweredCall, requests: readonly CallRequest[], allowed: readonly AllowedCall[]): void {
+    const { admissions } = this.#context;
     answered.counted = requests.map((request, at) => ({
       ...request,
       countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
     }));
     // The person may have approved only a budget. Then no rule holds the call once it is counted.
     answered.approved = answered.counted.filter(
-      (request, at) => allowed[at]?.decided.waited.heldFor && this.#previewOf(request) === 'hold',
+      (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
     );
     for (const call of allowed) call.settle(HANDED_OVER);
   }
@@ -134,14 +133,10 @@ export class ToolDecisions {
   /** Whether an allowed call would not be allowed at once under the rules that are active now. */
   #isOutdated({ denied, counted = [], approved = [] }: AnsweredCall): boolean {
     const objects = (request: CallRequest): boolean => {
-      const kind = this.#previewOf(request);
+      const { kind } = this.#context.admissions.preview(request);
       return kind === 'deny' || (kind === 'hold' && !approved.includes(request));
     };
     return denied === undefined && counted.some(objects);
-  }
-
-  #previewOf(request: CallRequest): Preview['kind'] {
-    return this.#context.admissions.preview({ ...request, callerHash: () => 0 }).kind;
   }
 
   /**
@@ -149,11 +144,11 @@ export class ToolDecisions {
    * now, because they cannot be withheld later.
    */
   denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
-    const { governor } = this.#context;
+    const { toolPolicies } = this.#context.governor.active.policies;
     if (!isRunByProvider) {
-      if (!governor.active.policies.toolPolicies.hidesTools) return undefined;
+      if (!toolPolicies.hidesTools) return undefined;
       const [tool] = unwrap({ names, args: undefined }, this.#caller.openClaw).outer;
-      const restriction = tool && governor.active.policies.toolPolicies.restrictionOf(this.#toCall(tool));
+      const restriction = tool && toolPolicies.restrictionOf(this.#toCall(tool));
       return restriction?.hides ? restriction.denial : undefined;
     }
     const preview = this.#context.admissions.preview(this.#toRequest(names));
@@ -180,9 +175,8 @@ export class ToolDecisions {
   #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
     if (denial.class !== 'FORBIDDEN') return denial;
     const calls = inner.map((call) => this.#toCall(call));
-    const restricted = calls.find(
-      (call) => this.#context.governor.active.policies.toolPolicies.restrictionOf(call) !== undefined,
-    );
+    const { toolPolicies } = this.#context.governor.active.policies;
+    const restricted = calls.find((call) => toolPolicies.restrictionOf(call) !== undefined);
     const hints = [
       ...(restricted === undefined ? [] : [`It calls ${restricted.tool}, which is restricted.`]),
       ...(calls.some(({ args }) => args === undefined) ? [COMPUTED] : []),
@@ -207,14 +201,8 @@ export class ToolDecisions {
     };
   }
 
-  #toRequest(names: readonly string[]): DecideRequest {
-    return {
-      call: this.#toCall({ names, args: undefined }),
-      cost: COST,
-      metering: 'complete',
-      maxHoldMs: 0,
-      callerHash: () => 0,
-    };
+  #toRequest(names: readonly string[]): UnqueuedRequest {
+    return { call: this.#toCall({ names, args: undefined }), cost: COST, metering: 'complete', maxHoldMs: 0 };
   }
 
   #toCall({ names, args, isWrapper = false }: NamedCall): Call {

@@ -1,6 +1,3 @@
-// The step that chooses the model for a call under budgets with `cheaperModels`. The rules are in
-// core/decide/cheaper-models.ts. A decision for a model that is then replaced is neither recorded nor charged.
-
 import { STRICT } from '../../core/call/cost.ts';
 import { WITH_CACHE_READS } from '../../core/call/unit.ts';
 import {
@@ -92,15 +89,15 @@ class ModelChoice {
     const fresh = new ModelChoice(this.#governor, { ...this.call, request: this.#own }, this.#model);
     const due = fresh.#findFirst();
     if (due?.offer.with === this.#taken?.with) return false;
-    if (this.#taken === undefined || isForbidden(this.#preview(this.call.request))) return true;
+    if (this.#taken === undefined || isForbidden(this.#governor.check(this.call.request))) return true;
     if (fresh.#offers.some(({ spentPercent }) => spentPercent === undefined)) return false;
     // A model that was taken after a denial stays while that denial would come again.
-    const preview = this.#preview(due?.request ?? this.#own);
+    const preview = this.#governor.check(due?.request ?? this.#own);
     return preview.kind !== 'deny' || offersInsteadOf(preview.denial, fresh.#offers).length === 0;
   }
 
   #findFirst(): Offered | undefined {
-    const preview = this.#preview(this.#own);
+    const preview = this.#governor.check(this.#own);
     const { chain } = preview;
     // Changing the model must not bypass a rule that forbids the call.
     if (chain === undefined || isForbidden(preview)) return undefined;
@@ -167,7 +164,7 @@ class ModelChoice {
    * not have.
    */
   #isBarred(request: CallRequest): boolean {
-    const preview = this.#preview(request);
+    const preview = this.#governor.check(request);
     if (preview.kind !== 'deny' || preview.denial.class === 'THROTTLED') return false;
     const { class: denyClass, violations } = preview.denial;
     const isNew = violations.some(
@@ -177,10 +174,6 @@ class ModelChoice {
         ),
     );
     return isNew || denyClass === 'FORBIDDEN' || denyClass === 'TOO_LARGE';
-  }
-
-  #preview(request: CallRequest): Preview {
-    return this.#governor.check({ ...request, callerHash: () => 0 });
   }
 
   #take(offered: Offered | undefined): Verdict | undefined {

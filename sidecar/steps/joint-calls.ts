@@ -33,17 +33,21 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
 export function jointCalls(governor: Governor): AdmissionStep {
+  // Weak, because the calls refer to a body that must not stay in memory while its answer streams.
+  const planned = new WeakSet<readonly PendingCall[]>();
+  const judge = (calls: readonly PendingCall[]): Verdict | undefined => {
+    if (calls.length < 2 || planned.has(calls)) return undefined;
+    planned.add(calls);
+    return plan(governor, calls);
+  };
   return {
-    begin: (admission) => {
-      if (admission.calls.length < 2) return undefined;
-      let planned: readonly PendingCall[] | undefined;
-      const judge = (): Verdict | undefined => {
-        if (planned === admission.calls) return undefined;
-        planned = admission.calls;
-        return planned.length < 2 ? undefined : plan(governor, planned);
-      };
-      return { judge, review: (call, denial) => waitForAll(governor, admission.calls, call, denial) };
-    },
+    begin: (admission) =>
+      admission.calls.length < 2
+        ? undefined
+        : {
+            judge: () => judge(admission.calls),
+            review: (call, denial) => waitForAll(governor, admission.calls, call, denial),
+          },
   };
 }
 
@@ -51,7 +55,7 @@ export function jointCalls(governor: Governor): AdmissionStep {
 function plan(governor: Governor, calls: readonly PendingCall[]): Verdict | undefined {
   const demands = new Map<string, JointDemand>();
   for (const pending of calls) {
-    const preview = governor.check({ ...pending.request, callerHash: () => 0 });
+    const preview = governor.check(pending.request);
     if (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')
       return { kind: 'deny', call: pending, denial: preview.denial };
     const buckets = bucketsOf(pending.request.call, preview.chain?.rules ?? []);
@@ -73,8 +77,7 @@ function waitForAll(
   given: Denial,
 ): Verdict | undefined {
   if (given.class !== 'THROTTLED' || given.violations.length === 0) return undefined;
-  const check = (request: CallRequest): Preview =>
-    governor.check({ ...request, maxHoldMs: 0, callerHash: () => 0 });
+  const check = (request: CallRequest): Preview => governor.check({ ...request, maxHoldMs: 0 });
   const rulesOf = ({ request }: PendingCall): readonly LimitRule[] => check(request).chain?.rules ?? [];
   const demands = new Map<string, JointDemand>();
   for (const call of calls)

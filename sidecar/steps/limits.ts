@@ -115,11 +115,8 @@ class Reserving implements StepRun {
       return;
     }
     const isOfPayer = call.reservations.length > 0;
-    this.#denied = {
-      kind: 'deny',
-      call,
-      denial: isOfPayer ? toPayerDenial(decision.denial) : decision.denial,
-    };
+    const denial = isOfPayer ? toPayerDenial(decision.denial) : decision.denial;
+    this.#denied = { kind: 'deny', call, denial };
   }
 }
 

@@ -4,7 +4,6 @@ import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { Call } from '../../../core/call/call.ts';
 import { NO_COST } from '../../../core/call/cost.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
-import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { RecentTable } from '../../../core/runaway/recent-table.ts';
 import type {
@@ -15,6 +14,7 @@ import type {
 import type { Handlers, Received } from '../../../wire/service-definition.ts';
 import { Admission } from '../../call/admission.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { UnqueuedRequest } from '../../call/call-request.ts';
 import { holdBoundMs } from '../../call/deadline.ts';
 import { stopping } from '../../call/denials.ts';
 import type { CallerConnection } from '../../call/denied-callers.ts';
@@ -33,8 +33,7 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
   const due = new DueReports();
   return {
     shouldRateLimit: (rpc, reply) => {
-      const connection = context.connections.find(rpc.getPeer()) ?? CLOSED;
-      new RateLimitRpc({ context, due }, rpc, connection, (response) => reply(null, response)).start();
+      new RateLimitRpc(context, due, rpc, (response) => reply(null, response)).start();
     },
   };
 }
@@ -81,15 +80,15 @@ class RateLimitRpc {
   #call: Call | undefined;
 
   constructor(
-    { context, due }: { readonly context: LimitsContext; readonly due: DueReports },
+    context: LimitsContext,
+    due: DueReports,
     rpc: Rpc,
-    connection: CallerConnection,
     reply: (response: RateLimitResponse) => void,
   ) {
     this.#context = context;
     this.#due = due;
     this.#rpc = rpc;
-    this.#connection = connection;
+    this.#connection = context.connections.find(rpc.getPeer()) ?? CLOSED;
     this.#reply = reply;
   }
 
@@ -133,7 +132,7 @@ class RateLimitRpc {
    */
   #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
     const { governor, admissions } = this.#context;
-    const request = { ...wanted, maxHoldMs: 0, callerHash: () => 0 };
+    const request = { ...wanted, maxHoldMs: 0 };
     const preview = admissions.preview(request);
     const hasTokens = use.usage !== undefined;
     const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
@@ -149,7 +148,7 @@ class RateLimitRpc {
     else this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(preview.chain)));
   }
 
-  #charge(request: DecideRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
+  #charge(request: UnqueuedRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
     const { governor, observer, nextDecisionId } = this.#context;
     const cost = Array.from(NO_COST, (none, at) => use.actual[at] ?? none);
     governor.charge({ ...request, cost, metering: 'complete', isUnbounded: false });

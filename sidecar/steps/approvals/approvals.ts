@@ -103,18 +103,11 @@ class Asking implements StepRun {
 
   review(call: PendingCall, denial: Denial): Verdict | undefined {
     const { governor, clock } = this.#parts;
-    const question = toBudgetQuestion(
-      governor.active.policies.rules,
-      call.request.call,
-      denial,
-      clock.wallMs(),
-    );
+    const { rules } = governor.active.policies;
+    const question = toBudgetQuestion(rules, call.request.call, denial, clock.wallMs());
     const [binding] = denial.violations;
-    return (
-      question &&
-      binding &&
-      this.#waitFor(call, question, { policy: binding.policy, violations: [binding] }, denial)
-    );
+    if (question === undefined || binding === undefined) return undefined;
+    return this.#waitFor(call, question, { policy: binding.policy, violations: [binding] }, denial);
   }
 
   cancel(): void {
@@ -162,7 +155,7 @@ class Asking implements StepRun {
       const { request } = call;
       const rule = ruleOf(governor, request.call);
       if (rule === undefined || rule.isShadow || this.#takeFromAnswer(call, rule)) continue;
-      const preview = governor.check({ ...request, callerHash: () => 0 });
+      const preview = governor.check(request);
       if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
         return { kind: 'deny', call, denial: preview.denial };
       const question = toCallQuestion(request.call, request.target, rule);
@@ -207,12 +200,11 @@ class Asking implements StepRun {
 
   #park(call: PendingCall, question: Question, policy: PolicyName): Asked {
     const subject = subjectOf(question);
-    const isNew = this.#asked?.call !== call || this.#asked.subject !== subject;
+    const same = this.#asked?.call === call && this.#asked.subject === subject ? this.#asked : undefined;
     // The question about a budget changes with its period.
-    if (isNew || question.budget !== undefined) this.cancel();
-    if (isNew || this.#asked === undefined)
-      this.#asked = { call, subject, reply: undefined, leave: undefined };
-    const asked = this.#asked;
+    if (same === undefined || question.budget !== undefined) this.cancel();
+    const asked: Asked = same ?? { call, subject, reply: undefined, leave: undefined };
+    this.#asked = asked;
     asked.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
       // An answer about a budget says nothing about the approval of the tool.
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);

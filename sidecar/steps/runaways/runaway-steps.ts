@@ -27,12 +27,7 @@ export function conversations(watch: RunawayWatch, clock: Clock): AdmissionStep 
       const { model } = admission.content;
       if (watch.plan === undefined || model === undefined || pending?.request.call.kind !== 'LLM')
         return undefined;
-      return new JudgedConversation(
-        watch,
-        admission,
-        new TimedHold(watch, clock),
-        toHashed(pending, model.turn),
-      );
+      return new JudgedConversation(watch, admission, clock, toHashed(pending, model.turn));
     },
   };
 }
@@ -40,10 +35,7 @@ export function conversations(watch: RunawayWatch, clock: Clock): AdmissionStep 
 /** Holds or denies a call that repeats a denied call before its wait is over. */
 export function earlyRetries(watch: RunawayWatch, clock: Clock): AdmissionStep {
   return {
-    begin: (admission) =>
-      watch.plan &&
-      admission.content.sent &&
-      new JudgedRetry(watch, admission, new TimedHold(watch, clock), clock),
+    begin: (admission) => watch.plan && admission.content.sent && new JudgedRetry(watch, admission, clock),
   };
 }
 
@@ -91,10 +83,10 @@ class JudgedConversation implements StepRun {
   /** The text for the response header `flyball-runaway`. */
   #headerText: string | undefined;
 
-  constructor(watch: RunawayWatch, admission: OpenAdmission, hold: TimedHold, seen: HashedCall) {
+  constructor(watch: RunawayWatch, admission: OpenAdmission, clock: Clock, seen: HashedCall) {
     this.#watch = watch;
     this.#admission = admission;
-    this.#hold = hold;
+    this.#hold = new TimedHold(watch, clock);
     this.#seen = seen;
   }
 
@@ -161,10 +153,10 @@ class JudgedRetry implements StepRun {
   /** Computed only if some caller has been given a wait, or if this call is denied. */
   #hash: number | undefined;
 
-  constructor(watch: RunawayWatch, admission: OpenAdmission, hold: TimedHold, clock: Clock) {
+  constructor(watch: RunawayWatch, admission: OpenAdmission, clock: Clock) {
     this.#watch = watch;
     this.#admission = admission;
-    this.#hold = hold;
+    this.#hold = new TimedHold(watch, clock);
     this.#clock = clock;
   }
 

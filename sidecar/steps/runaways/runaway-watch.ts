@@ -100,9 +100,7 @@ export class RunawayWatch {
       : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };
   }
 
-  /**
-   * Counts a call of any kind on the ladder. Undefined if it proceeds at once.
-   */
+  /** Counts a call of any kind on the ladder. Undefined if it proceeds at once. */
   judgeRepeat(
     call: Call,
     toHash: () => number,

@@ -141,8 +141,7 @@ export class RealtimeSession implements Session {
     const socket = this.#socket;
     const deny = (denial: HttpResponse): void => {
       // The provider bills it all the same.
-      if (!call.wasSent)
-        socket.context.governor.charge({ ...metered.toRequest(socket), callerHash: () => 0 });
+      if (!call.wasSent) socket.context.governor.charge(metered.toRequest(socket));
       closeDenied(socket, denial);
     };
     const call = socket.createCall({

@@ -27,7 +27,7 @@ export function previewDenialOf(
   socket: Pick<Handshake, 'context' | 'caller'>,
   call: RealtimeCall,
 ): Denial | undefined {
-  const preview = socket.context.admissions.preview({ ...call.toRequest(socket), callerHash: () => 0 });
+  const preview = socket.context.admissions.preview(call.toRequest(socket));
   return preview.kind === 'deny' ? preview.denial : undefined;
 }
 

@@ -29,7 +29,7 @@ export function isCostlyWarmUp(
   const [call] = parsed.kind === 'parsed' ? parsed.facts.calls : [];
   if (parsed.kind === 'invalid' || call === undefined) return false;
   const { request } = caller.meter(call, { facts: parsed.facts });
-  const preview = context.admissions.preview({ ...request, callerHash: () => 0 });
+  const preview = context.admissions.preview(request);
   if (preview.kind !== 'allow') return true;
   return (preview.chain.whole ?? preview.chain).rules.some(({ unit }) => unit === 'Requests');
 }
