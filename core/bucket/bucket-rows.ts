@@ -1,0 +1,397 @@
+// The rows of all buckets, and their arithmetic: refill, charge and refund. Each bucket is a row of numbers in one typed
+// array, so a decision reads one cache line for each bucket and no objects. Invariants:
+// - Levels are whole numbers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
+//   loses nothing, however often a bucket is read.
+// - The time of a bucket never goes back. It is in whole monotonic milliseconds.
+// - A refund never leaves a bucket fuller than if the call had reserved only what it used.
+
+import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
+import { ForgivenUse } from './forgiven-use.ts';
+import { EXACT_PRODUCT } from './refill.ts';
+import { RefundHistory } from './refund-history.ts';
+import { SessionSet } from './session-set.ts';
+import type { BucketRow, SideBucket } from './side-bucket.ts';
+import { WindowBucket } from './window-bucket.ts';
+import { WindowLog } from './window-log.ts';
+
+/** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
+type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
+
+const INITIAL_SLOTS = 256;
+
+// The fields of a row.
+/** Units left; below 0 is debt. Valid as of UPDATED_AT. */
+const LEVEL = 0;
+const UPDATED_AT = 1;
+const CAPACITY = 2;
+const LIMIT = 3;
+const WINDOW = 4;
+/** The partly refilled unit, as a numerator over the window, in [0, window). */
+const FRACTION = 5;
+/** The level has not risen since the reservations with this mark or a later one. Earlier ones are "old". */
+const FRESH_MARK = 6;
+/** How many old reservations are open. Their refund may not fit in full: see `#closeOld`. */
+const OPEN_OLD = 7;
+const ROW_SHIFT = 3;
+
+/** The fields, for subclasses. The constants are not exported themselves, so that the hot loops can inline them. */
+export const FIELDS = { LEVEL, UPDATED_AT, CAPACITY, LIMIT, WINDOW, FRACTION, FRESH_MARK };
+
+/** The lowest layer of `BucketTable`. It grows by doubling; the key table bounds its size. */
+export abstract class BucketRows {
+  #state = new Float64Array(INITIAL_SLOTS << ROW_SHIFT);
+  /** The number of open reservations of each bucket. */
+  #open = new Int32Array(INITIAL_SLOTS);
+  /** A token bucket stays this many units below its capacity. */
+  protected withheld = new Float64Array(INITIAL_SLOTS);
+  /** The buckets that hold this sidecar's share of a shared bucket. */
+  protected readonly shares = new Set<Slot>();
+  protected readonly forgiven = new ForgivenUse();
+  /** The state beyond the row. Token buckets and gauges have none. */
+  protected readonly sides: (SideBucket | undefined)[] = [];
+  readonly #history = new RefundHistory(INITIAL_SLOTS);
+  readonly #free: Slot[] = [];
+  #used = 0;
+  #nextMark = 0;
+
+  /** Slots in use. */
+  get size(): number {
+    return this.#used - this.#free.length;
+  }
+
+  /** A slot for a new bucket that starts with `level` units, at most its capacity. */
+  allocate(shape: BucketShape, level: number, nowMs: number): Slot {
+    const slot = this.#free.pop() ?? this.#used++;
+    const row = slot << ROW_SHIFT;
+    if (row >= this.#state.length) this.#grow();
+    const state = this.#state;
+    state[row + LEVEL] = Math.min(level, shape.capacity);
+    state[row + UPDATED_AT] = nowMs;
+    state[row + CAPACITY] = shape.capacity;
+    state[row + LIMIT] = shape.limit;
+    state[row + WINDOW] = shape.windowMs;
+    this.#open[slot] = 0;
+    this.withheld[slot] = 0;
+    this.begin(slot, shape);
+    return slot;
+  }
+
+  /** Frees a slot. Release only a bucket that `isForgettable`: anything else would reset a limit. */
+  release(slot: Slot): void {
+    if (this.isOpen(slot)) throw new Error(`bucket ${slot} released with open reservations`);
+    this.forgiven.forget(slot);
+    this.sides[slot] = undefined;
+    this.#free.push(slot);
+  }
+
+  /** Units left; below 0 is debt. Valid as of the last refill. */
+  levelOf(slot: Slot): number {
+    return this.at(slot, LEVEL);
+  }
+
+  /** Bucket size in units. */
+  capacityOf(slot: Slot): number {
+    return this.at(slot, CAPACITY);
+  }
+
+  /** The size of a bucket without extras. */
+  limitOf(slot: Slot): number {
+    return this.at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
+  }
+
+  /**
+   * Units that a token bucket can still refill. Negative if it holds too much, because its limit was lowered while
+   * units were leased. Leased units never put the bucket into debt.
+   */
+  missingOf(slot: Slot): number {
+    const level = this.at(slot, LEVEL);
+    const missing = this.at(slot, CAPACITY) - (this.withheld[slot] as number) - level;
+    if (missing >= 0) return missing;
+    // A share may keep all that its owner has leased.
+    return this.shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
+  }
+
+  /** True for a gauge (concurrency). It gets units back only when calls end. */
+  isGauge(slot: Slot): boolean {
+    return this.at(slot, WINDOW) === 0;
+  }
+
+  /** True for a budget. It does not refill before its period ends. */
+  isBudget(slot: Slot): boolean {
+    return this.at(slot, WINDOW) === BUDGET_WINDOW_MS;
+  }
+
+  /** True for a token bucket, which refills evenly. */
+  isEven(slot: Slot): boolean {
+    return !this.isGauge(slot) && this.sides[slot] === undefined;
+  }
+
+  /** True if the bucket has an open reservation. */
+  isOpen(slot: Slot): boolean {
+    return this.#open[slot] !== 0;
+  }
+
+  /** As `isSpending`, for this process alone. */
+  isSpendingHere(slot: Slot): boolean {
+    return this.#open[slot] !== this.at(slot, OPEN_OLD);
+  }
+
+  /** Brings a bucket to `nowMs`. Going back in time does nothing. */
+  refill(slot: Slot, nowMs: number): void {
+    const row = slot << ROW_SHIFT;
+    if (nowMs > (this.#state[row + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+  }
+
+  /**
+   * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
+   * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
+   */
+  firstShort(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
+    const { slots, chargeAt } = asked;
+    const state = this.#state;
+    const count = slots.length;
+    let i = from;
+    // The rare cases leave the loop: with a function call inside, the compiled loop is half as fast.
+    for (; i < count; i++) {
+      const row = (slots[i] as number) << ROW_SHIFT;
+      if (nowMs > (state[row + UPDATED_AT] as number)) break;
+      if ((cost[chargeAt[i] as number] as number) > (state[row + LEVEL] as number)) break;
+    }
+    return i === count ? count : this.#firstShortFrom(asked, cost, nowMs, i);
+  }
+
+  /** Charges each bucket its amount. Refill them first. */
+  chargeAll({ slots, chargeAt }: ChargedBuckets, cost: ArrayLike<number>): void {
+    const state = this.#state;
+    const open = this.#open;
+    const count = slots.length;
+    for (let i = 0; i < count; i++) {
+      const slot = slots[i] as number;
+      const row = slot << ROW_SHIFT;
+      state[row + LEVEL] = (state[row + LEVEL] as number) - (cost[chargeAt[i] as number] as number);
+      open[slot] = (open[slot] as number) + 1;
+    }
+  }
+
+  /**
+   * A new mark: the ascending number under which a reservation is charged and closed. Refill all buckets of the
+   * reservation first.
+   */
+  nextMark(): number {
+    return this.#nextMark++;
+  }
+
+  /** Charges `amount` for a new reservation. Refill the bucket first. */
+  charge(slot: Slot, amount: number): void {
+    this.chargeMore(slot, amount);
+    this.#open[slot] = (this.#open[slot] as number) + 1;
+  }
+
+  /** Charges `amount` more, into debt if need be. */
+  chargeMore(slot: Slot, amount: number): void {
+    this.#state[(slot << ROW_SHIFT) + LEVEL] = this.at(slot, LEVEL) - amount;
+  }
+
+  /**
+   * Closes a reservation. Refill the bucket first. Use beyond the reservation is charged, into debt if need be.
+   *
+   * - A token bucket gets back only what it would still hold, had it been charged the actual cost from the start.
+   * - A gauge gets back all that was reserved.
+   * - A budget changes the period in which the reservation was made.
+   */
+  close(slot: Slot, mark: number, reserved: number, used: number): void {
+    const row = slot << ROW_SHIFT;
+    const state = this.#state;
+    this.#open[slot] = (this.#open[slot] as number) - 1;
+    const unused = state[row + WINDOW] === 0 ? reserved : reserved - used;
+    if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(slot, mark, unused);
+    // The level has not risen since, so the whole refund fits.
+    else state[row + LEVEL] = (state[row + LEVEL] as number) + unused;
+  }
+
+  protected at(slot: Slot, field: number): number {
+    return this.#state[(slot << ROW_SHIFT) + field] as number; // Slots come from allocate(), so the row exists.
+  }
+
+  protected put(slot: Slot, field: number, value: number): void {
+    this.#state[(slot << ROW_SHIFT) + field] = value;
+  }
+
+  protected rowOf(slot: Slot): BucketRow {
+    return {
+      level: this.levelOf(slot),
+      capacity: this.capacityOf(slot),
+      limit: this.limitOf(slot),
+      atMs: this.at(slot, UPDATED_AT),
+      mark: this.at(slot, FRESH_MARK),
+      open: (this.#open[slot] as number) - this.at(slot, OPEN_OLD),
+    };
+  }
+
+  protected windowOf(slot: Slot): WindowBucket | undefined {
+    const side = this.sides[slot];
+    return side instanceof WindowBucket ? side : undefined;
+  }
+
+  /** Starts the bucket as this kind. Earlier reservations get no refund. */
+  protected begin(slot: Slot, { side, windowMs }: BucketShape): void {
+    const row = slot << ROW_SHIFT;
+    const created = side === undefined ? undefined : createWindow(side, windowMs);
+    this.sides[slot] = created;
+    this.#state[row + FRACTION] = 0;
+    this.#state[row + FRESH_MARK] = created?.freshMark(this.#nextMark) ?? this.#nextMark;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
+    this.#history.clear(slot);
+  }
+
+  protected forgetReserved(slot: Slot): void {
+    const row = slot << ROW_SHIFT;
+    this.#state[row + FRESH_MARK] = this.#nextMark;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
+    this.#history.clear(slot);
+  }
+
+  /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
+  #firstShortFrom(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
+    const { slots, chargeAt } = asked;
+    const state = this.#state;
+    const first = (slots[at] as number) << ROW_SHIFT;
+    if (nowMs <= (state[first + UPDATED_AT] as number)) {
+      const costsNothing = cost[chargeAt[at] as number] === 0;
+      return costsNothing ? this.firstShort(asked, cost, nowMs, at + 1) : at;
+    }
+    for (let i = at; i < slots.length; i++) {
+      const slot = slots[i] as number;
+      if (nowMs > (state[(slot << ROW_SHIFT) + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+    }
+    return this.firstShort(asked, cost, nowMs, at);
+  }
+
+  #closeOld(slot: Slot, mark: number, unused: number): void {
+    const row = slot << ROW_SHIFT;
+    this.#state[row + OPEN_OLD] = this.at(slot, OPEN_OLD) - 1;
+    const side = this.sides[slot];
+    if (side !== undefined) {
+      // A refund may pay back a debt that a person has reset since.
+      this.#state[row + LEVEL] = Math.min(
+        this.levelOf(slot) + side.close(mark, unused),
+        this.capacityOf(slot),
+      );
+      return;
+    }
+    const windowMs = this.at(slot, WINDOW);
+    if (unused < 0) this.chargeMore(slot, -unused);
+    if (!this.#history.end(slot, mark, Math.max(0, unused), windowMs)) return;
+    const fraction = this.at(slot, FRACTION) - this.#history.keptPart;
+    this.#state[row + LEVEL] = this.levelOf(slot) + this.#history.keptUnits - (fraction < 0 ? 1 : 0);
+    this.#state[row + FRACTION] = fraction < 0 ? fraction + windowMs : fraction;
+  }
+
+  /** Refills the bucket, and records its new headroom in the refund history. */
+  #advance(slot: Slot, nowMs: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const side = this.sides[slot];
+    if (side !== undefined) {
+      this.advanceSide(slot, side, nowMs);
+      return;
+    }
+    const elapsedMs = nowMs - (state[row + UPDATED_AT] as number);
+    state[row + UPDATED_AT] = nowMs;
+    const windowMs = state[row + WINDOW] as number;
+    if (windowMs === 0) return;
+    const missing = this.missingOf(slot);
+    if (!this.forgiven.isNone) this.#payForgiven(slot, elapsedMs, missing);
+    const refilled = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
+    // `refilled` may be rounded, but `wanted` is exact.
+    const wanted = missing * windowMs;
+    const open = this.#open[slot] as number;
+    if (refilled >= wanted && wanted <= EXACT_PRODUCT) {
+      state[row + LEVEL] = (state[row + LEVEL] as number) + missing;
+      state[row + FRACTION] = 0;
+      state[row + FRESH_MARK] = this.#nextMark;
+      state[row + OPEN_OLD] = open;
+      if (open !== 0) this.#history.clear(slot);
+      return;
+    }
+    if (refilled > EXACT_PRODUCT) this.#addLargeRefill(row, elapsedMs, missing);
+    else this.#addRefill(row, refilled);
+    if (open !== 0) this.#recordRise(slot, open);
+  }
+
+  /** Pays off forgiven use with the refill that a full bucket cannot hold. */
+  #payForgiven(slot: Slot, elapsedMs: number, missing: number): void {
+    const refilled = BigInt(elapsedMs) * BigInt(this.at(slot, LIMIT)) + BigInt(this.at(slot, FRACTION));
+    const surplus = refilled - BigInt(missing) * BigInt(this.at(slot, WINDOW));
+    if (surplus > 0n) this.forgiven.pay(slot, surplus);
+  }
+
+  protected advanceSide(slot: Slot, side: SideBucket, nowMs: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const before = this.rowOf(slot);
+    state[row + LEVEL] = side.advance(before, nowMs);
+    // The extra amounts of a budget end with its period.
+    state[row + CAPACITY] = before.limit;
+    state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
+    state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
+    state[row + OPEN_OLD] = this.#open[slot] as number;
+  }
+
+  #recordRise(slot: Slot, open: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const units = this.missingOf(slot);
+    const part = state[row + FRACTION] as number;
+    const fresh = open - (state[row + OPEN_OLD] as number);
+    if (fresh > 0) this.#history.add(slot, state[row + FRESH_MARK] as number, fresh);
+    this.#history.recordPeak(slot, units, part);
+    state[row + FRESH_MARK] = this.#nextMark;
+    state[row + OPEN_OLD] = open;
+  }
+
+  /** Adds a refill that leaves the bucket below its capacity. `refilled` is an exact numerator over the window. */
+  #addRefill(row: number, refilled: number): void {
+    const state = this.#state;
+    const windowMs = state[row + WINDOW] as number;
+    const gained = Math.floor(refilled / windowMs);
+    state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
+    state[row + FRACTION] = refilled - gained * windowMs;
+  }
+
+  /** Adds a refill that is too large for a double, in BigInt. It may fill the bucket. */
+  #addLargeRefill(row: number, elapsedMs: number, missing: number): void {
+    const state = this.#state;
+    const window = BigInt(state[row + WINDOW] as number);
+    const limit = BigInt(state[row + LIMIT] as number);
+    const refilled = BigInt(elapsedMs) * limit + BigInt(state[row + FRACTION] as number);
+    const isFull = refilled >= BigInt(missing) * window;
+    const gained = isFull ? missing : Number(refilled / window);
+    state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
+    state[row + FRACTION] = isFull ? 0 : Number(refilled % window);
+  }
+
+  #grow(): void {
+    const larger = new Float64Array(2 * this.#state.length);
+    larger.set(this.#state);
+    this.#state = larger;
+    const slots = larger.length >> ROW_SHIFT;
+    const open = new Int32Array(slots);
+    open.set(this.#open);
+    this.#open = open;
+    const withheld = new Float64Array(slots);
+    withheld.set(this.withheld);
+    this.withheld = withheld;
+    this.#history.grow(slots);
+  }
+}
+
+/** The side of a new window log or session set. */
+function createWindow(kind: WindowKind, windowMs: number): WindowBucket {
+  switch (kind) {
+    case 'Log':
+      return new WindowLog(windowMs);
+    case 'Sessions':
+      return new SessionSet(windowMs);
+  }
+}
