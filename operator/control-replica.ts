@@ -241,7 +241,7 @@ export class ControlReplica implements ClaimUser {
   #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
-      this.#shards.gone(instance, 'for good');
+      this.#shards.gone(instance, 'permanent');
       this.#register.remove(instance);
     }
   }
@@ -275,7 +275,7 @@ export class ControlReplica implements ClaimUser {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
       pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
     }
-    this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'for good'));
+    this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'permanent'));
     // Sidecars that were registered by a replica that was down show up later, so check again.
     this.#dropForgotten();
     try {

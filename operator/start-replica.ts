@@ -166,7 +166,7 @@ async function start(
     get state() {
       return replica.state;
     },
-    markDead: (instance) => replica.hub.markDead(instance, 'for good'),
+    markDead: (instance) => replica.hub.markDead(instance, 'permanent'),
   };
 }
 

@@ -146,8 +146,8 @@ export abstract class BucketRows {
    * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
    * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
    */
-  firstShort(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
-    const { slots, chargeAt } = asked;
+  firstShort(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
+    const { slots, chargeAt } = charged;
     const state = this.#state;
     const count = slots.length;
     let i = from;
@@ -157,7 +157,7 @@ export abstract class BucketRows {
       if (nowMs > (state[row + UPDATED_AT] as number)) break;
       if ((cost[chargeAt[i] as number] as number) > (state[row + LEVEL] as number)) break;
     }
-    return i === count ? count : this.#firstShortFrom(asked, cost, nowMs, i);
+    return i === count ? count : this.#firstShortFrom(charged, cost, nowMs, i);
   }
 
   /** Charges each bucket its amount. Refill them first. */
@@ -252,19 +252,19 @@ export abstract class BucketRows {
   }
 
   /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
-  #firstShortFrom(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
-    const { slots, chargeAt } = asked;
+  #firstShortFrom(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
+    const { slots, chargeAt } = charged;
     const state = this.#state;
     const first = (slots[at] as number) << ROW_SHIFT;
     if (nowMs <= (state[first + UPDATED_AT] as number)) {
       const costsNothing = cost[chargeAt[at] as number] === 0;
-      return costsNothing ? this.firstShort(asked, cost, nowMs, at + 1) : at;
+      return costsNothing ? this.firstShort(charged, cost, nowMs, at + 1) : at;
     }
     for (let i = at; i < slots.length; i++) {
       const slot = slots[i] as number;
       if (nowMs > (state[(slot << ROW_SHIFT) + UPDATED_AT] as number)) this.#advance(slot, nowMs);
     }
-    return this.firstShort(asked, cost, nowMs, at);
+    return this.firstShort(charged, cost, nowMs, at);
   }
 
   #closeOld(slot: Slot, mark: number, unused: number): void {
@@ -282,8 +282,8 @@ export abstract class BucketRows {
     const windowMs = this.at(slot, WINDOW);
     if (unused < 0) this.chargeMore(slot, -unused);
     if (!this.#history.end(slot, mark, Math.max(0, unused), windowMs)) return;
-    const fraction = this.at(slot, FRACTION) - this.#history.keptPart;
-    this.#state[row + LEVEL] = this.levelOf(slot) + this.#history.keptUnits - (fraction < 0 ? 1 : 0);
+    const fraction = this.at(slot, FRACTION) - this.#history.refundPart;
+    this.#state[row + LEVEL] = this.levelOf(slot) + this.#history.refundUnits - (fraction < 0 ? 1 : 0);
     this.#state[row + FRACTION] = fraction < 0 ? fraction + windowMs : fraction;
   }
 

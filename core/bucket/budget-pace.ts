@@ -45,15 +45,15 @@ export class BudgetPace {
       const period = periodOf(rule, buckets.periodEndMs(slot) - 1);
       return buckets.periodLeftMs(slot, nowMs) - leftMsAt(period, spare);
     }
-    const turnMs = buckets.waitMs(slot, amount, nowMs);
-    if (turnMs === Number.POSITIVE_INFINITY) return turnMs;
+    const resetMs = buckets.waitMs(slot, amount, nowMs);
+    if (resetMs === Number.POSITIVE_INFINITY) return resetMs;
     const { used, mostAllowed, extras, wallMs } = buckets.useOf(slot, nowMs);
     const { capacity } = rule.shape;
     // A period in which the debt leaves too little for the call is skipped.
     const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);
-    const period = periodOf(rule, wallMs + turnMs);
+    const period = periodOf(rule, wallMs + resetMs);
     const spareThen = Math.max(0, (afterDebt < amount ? capacity : afterDebt) - amount);
-    return turnMs + Math.max(0, Number(period.lengthMs) - leftMsAt(period, spareThen));
+    return resetMs + Math.max(0, Number(period.lengthMs) - leftMsAt(period, spareThen));
   }
 }
 

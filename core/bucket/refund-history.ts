@@ -33,8 +33,8 @@ const INITIAL_ROWS = 16;
 /** The classes of open reservations by bucket. Only buckets that may get a refund take memory for them. */
 export class RefundHistory {
   /** The result of the last `end`: `keptUnits - keptPart / windowMs` units come back. */
-  keptUnits = 0;
-  keptPart = 0;
+  refundUnits = 0;
+  refundPart = 0;
   #classes = new Float64Array(INITIAL_ROWS * ROW);
   #rows = 0;
   readonly #freeRows: number[] = [];
@@ -86,7 +86,7 @@ export class RefundHistory {
 
   /**
    * The reservation with this mark has ended, and the bucket has risen since it was made. Of its `unused` whole units
-   * the bucket takes back what `keptUnits` and `keptPart` say; false when that is nothing.
+   * the bucket takes back what `refundUnits` and `refundPart` say; false when that is nothing.
    */
   end(slot: number, mark: number, unused: number, windowMs: number): boolean {
     const at = this.#find(slot, mark);
@@ -111,8 +111,8 @@ export class RefundHistory {
       classes[i] = (classes[i] as number) - units + (carried ? 1 : 0);
       classes[i + PART] = (classes[i + PART] as number) - part + (carried ? windowMs : 0);
     }
-    this.keptUnits = units;
-    this.keptPart = part;
+    this.refundUnits = units;
+    this.refundPart = part;
   }
 
   /** Position of the class that holds the mark: the last one that starts at or before it; -1 when there is none. */

@@ -205,6 +205,7 @@ export class OwnedShard {
 
   async #load(): Promise<void> {
     const { clock, findSidecars, shard, epoch, spreads, budgetShares, bucketsElsewhere } = this.#options;
+    const settings = { supportsShares: spreads, budgetShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
         const [use, expected, heldShares] = await Promise.all([
@@ -213,7 +214,7 @@ export class OwnedShard {
           this.#heldShares.load(),
         ]);
         warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
-        const start = { shard, epoch, expected, ...use, heldShares, spreads, budgetShares, bucketsElsewhere };
+        const start = { shard, epoch, expected, ...use, heldShares, ...settings };
         if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
       } catch (error) {
         this.#logFailure(error);

@@ -233,7 +233,7 @@ export class ControlPlane {
     if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
     const shares = this.#governor.sharesOf(shard);
     const file = this.#keptShares;
-    if (file !== undefined) shares?.keepWith((kept) => file.write(shard, kept));
+    if (file !== undefined) shares?.saveWith((kept) => file.write(shard, kept));
     return shares;
   }
 

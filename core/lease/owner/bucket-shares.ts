@@ -116,7 +116,7 @@ export class BucketShares implements BucketStatus {
   /** Call this after the limit's numbers have changed. */
   reshape(nowMs: number): void {
     this.#headroom = this.#createHeadroom(nowMs);
-    this.granter.endTurns();
+    this.granter.endRounds();
     this.#update(0, nowMs);
   }
 
@@ -128,7 +128,7 @@ export class BucketShares implements BucketStatus {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
       return 0;
     }
-    if (report.bucket > number) this.gone(id, 'for good', nowMs);
+    if (report.bucket > number) this.gone(id, 'permanent', nowMs);
     this.#refill(nowMs);
     const account = this.#accounts.get(id) ?? this.#join(id, report, nowMs);
     if (report.session < account.report.session) return 0;
@@ -178,7 +178,7 @@ export class BucketShares implements BucketStatus {
       elsewhere: Math.max(0, this.left - account.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
-      turnMs: this.granter.turnMs(account, nowMs),
+      turnMs: this.granter.roundWaitMs(account, nowMs),
     };
   }
 
@@ -235,11 +235,11 @@ export class BucketShares implements BucketStatus {
     const unreported = Math.ceil(Math.max(account.report.largest, account.leased * UNREPORTED_FRACTION));
     const mayBeCutOff =
       inUse !== undefined && (account.report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS);
-    const mayGoOn = isResumed(account.report, death);
+    const mayResume = isResumed(account.report, death);
     // Only a budget gets units back. A rate refills by itself.
     const returned =
-      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, account.leased - unreported) : 0;
-    const lost = mayGoOn ? 0 : account.leased - returned;
+      this.#limit.isBudget && !mayBeCutOff && !mayResume ? Math.max(0, account.leased - unreported) : 0;
+    const lost = mayResume ? 0 : account.leased - returned;
     this.#remove(account, nowMs);
     this.#update(returned, nowMs);
     return lost;

@@ -17,8 +17,8 @@ export type HeldShare = {
 /** Units that were lost with their sidecar, and the status of their budget afterwards. */
 export type LostShare = HeldShare & { readonly figures: BudgetFigures };
 
-/** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
-export type SidecarDeath = 'process' | 'for good';
+/** `process`: a new process may resume the sidecar's saved state. `permanent`: its pod or machine is gone. */
+export type SidecarDeath = 'process' | 'permanent';
 
 /** Does a new process continue with the share of the dead one? Then it is neither returned nor lost. */
 export function isResumed({ persists }: Pick<HeldShare, 'persists'>, death: SidecarDeath): boolean {

@@ -49,14 +49,14 @@ export class HourlyUse {
   units(typical: number, nowMs: number): number {
     const used = Math.max(0, this.#total - this.#markAfter(nowMs - HOUR_MS, nowMs).total);
     const missingMs = this.#sinceMs + HOUR_MS - nowMs;
-    return missingMs > 0 ? used + missingMs * this.#keptPerMs(typical, nowMs) : used;
+    return missingMs > 0 ? used + missingMs * this.#sustainedPerMs(typical, nowMs) : used;
   }
 
   /**
    * The slower pace of the two halves of the observed time, so that a burst that is over has none. One call of each
    * half does not count: a single call shows no pace.
    */
-  #keptPerMs(typical: number, nowMs: number): number {
+  #sustainedPerMs(typical: number, nowMs: number): number {
     const { atMs, total } = this.#markAfter((this.#sinceMs + nowMs) / 2, nowMs);
     const perMs = (units: number, ms: number): number => (units - typical) / Math.max(LEAST_PACE_MS, ms);
     return Math.max(

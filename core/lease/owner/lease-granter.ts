@@ -17,8 +17,8 @@ import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { deniedMs, keptForOthers, leasable, mostOfBudget } from './share-size.ts';
-import { leasableInTurns, Turns } from './turns.ts';
+import { leasableInRounds, Rounds } from './turns.ts';
+import { deniedMs, leasable, mostOfBudget, unitsForOthers } from './share-size.ts';
 
 /** No sidecar waits for a turn while the bucket is fuller than this. */
 const NEARLY_FULL = 0.9;
@@ -29,7 +29,7 @@ export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 /** What a reserve request can expect from one bucket. */
 export type BucketOutlook = {
   /** Units that the request must leave for sidecars that have had less. */
-  readonly kept: number;
+  readonly forOthers: number;
   /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
   /** The sidecars that must be notified now to return their shares. */
@@ -76,7 +76,7 @@ export class LeaseGranter {
   readonly #use = new RecentUse();
   readonly #parties: Parties;
   /** Undefined unless sidecars take turns. */
-  #turns: Turns | undefined;
+  #rounds: Rounds | undefined;
 
   constructor(bucket: BucketStatus, weightOf: PartySources['weightOf']) {
     this.#bucket = bucket;
@@ -91,11 +91,11 @@ export class LeaseGranter {
     const { id } = account;
     const { free } = this.#bucket;
     if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
-    if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return 0;
-    const spare = free.level - this.#keptFrom(account, account.report.typical, nowMs);
+    if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
+    const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
     const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare);
     if (units <= 0) return 0;
-    this.#turns?.took(id, units);
+    this.#rounds?.took(id, units);
     return units;
   }
 
@@ -117,20 +117,20 @@ export class LeaseGranter {
   }
 
   /** How long the sidecar must wait for its turn; 0 for no wait. Schedules its next turn if it has none. */
-  turnMs(account: ShareAccount, nowMs: number): number {
+  roundWaitMs(account: ShareAccount, nowMs: number): number {
     const { id, report, use } = account;
-    const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
-    if (this.#turns === undefined || waitMs > 0) return waitMs;
+    const waitMs = this.#rounds?.waitMs(id, nowMs) ?? 0;
+    if (this.#rounds === undefined || waitMs > 0) return waitMs;
     const limit = this.#limit;
     const busyUnits = Math.max(
       1.5 * report.typical,
       this.#use.units(limit, nowMs) / this.#bucket.accounts.size / 2,
     );
     const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
-    const level = this.#bucket.free.level - this.#keptFrom(account, units, nowMs);
+    const level = this.#bucket.free.level - this.#forOthers(account, units, nowMs);
     const slowness = this.#parties.slownessOf(id, nowMs);
     const isBusy = use.units(limit, nowMs) >= busyUnits;
-    return this.#turns.next(
+    return this.#rounds.next(
       id,
       { units, isBusy, level, room: this.#bucket.free.room, slowness },
       limit,
@@ -142,27 +142,27 @@ export class LeaseGranter {
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     const account = this.#bucket.accounts.get(id);
     // The sidecar itself may hold units, if a lease reached it after it had sent this request.
-    const kept =
-      account === undefined ? 0 : Math.max(0, this.#keptFrom(account, units, nowMs) - account.leased);
+    const forOthers =
+      account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
     const missing = units - this.#bucket.free.level;
-    if (this.#turns !== undefined) {
-      if (account !== undefined && missing + kept > 0) this.#turns.lacked(id);
-      return { kept, comesByMs: nowMs, recalled: [] };
+    if (this.#rounds !== undefined) {
+      if (account !== undefined && missing + forOthers > 0) this.#rounds.lacked(id);
+      return { forOthers, comesByMs: nowMs, recalled: [] };
     }
     // The rest of a budget may be enough even for a call that requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
-    if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
+    if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
     const holding = [...this.#bucket.accounts.values()]
       .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
       .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
-    const upTo = recalledUpTo(this.#limit, holding, missing + kept);
+    const upTo = recalledUpTo(this.#limit, holding, missing + forOthers);
     const recalled = holding
       .filter(({ weight }) => weight <= upTo)
       .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
       .map((other) => other.id);
     return {
-      kept,
+      forOthers,
       comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
       recalled,
     };
@@ -179,7 +179,7 @@ export class LeaseGranter {
 
   /** Counts the units of a granted reserve request. */
   granted(id: string, units: number, nowMs: number): void {
-    if (this.#bucket.accounts.has(id)) this.#turns?.took(id, units);
+    if (this.#bucket.accounts.has(id)) this.#rounds?.took(id, units);
     this.countUse(id, units, nowMs);
   }
 
@@ -187,9 +187,9 @@ export class LeaseGranter {
   denied(id: string, units: number, nowMs: number): void {
     const account = this.#bucket.accounts.get(id);
     const limit = this.#limit;
-    if (account === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
+    if (account === undefined || limit.queues || limit.perMs === 0 || this.#rounds !== undefined) return;
     const missing = units - Math.max(0, this.#bucket.free.level);
-    if (units === 0 || missing + this.#keptFrom(account, units, nowMs) <= 0) return;
+    if (units === 0 || missing + this.#forOthers(account, units, nowMs) <= 0) return;
     const fraction = Math.max(
       this.#bucket.allowanceOf(id),
       this.#toFraction(this.#recentUnitsOf(id, nowMs).units),
@@ -211,10 +211,10 @@ export class LeaseGranter {
 
   /** Call this for each share report, before it is applied. */
   reported(id: string, nowMs: number): void {
-    this.#beginOrEndTurns(nowMs);
+    this.#beginOrEndRounds(nowMs);
     const { level, room } = this.#bucket.free;
     // The sidecar may have been given a long wait, behind others that no longer want anything.
-    if (level > NEARLY_FULL * (level + room)) this.#turns?.forget(id);
+    if (level > NEARLY_FULL * (level + room)) this.#rounds?.forget(id);
   }
 
   /** Adds units to the recent use of the sidecar and of the bucket. */
@@ -225,20 +225,20 @@ export class LeaseGranter {
 
   /** Counts units that the sidecar has returned. */
   returned(id: string, units: number, nowMs: number): void {
-    this.#turns?.took(id, -units);
+    this.#rounds?.took(id, -units);
     if (units > 0) this.#recall.cameBack(nowMs);
   }
 
   /** Forgets a sidecar whose share has ended. */
   forget(account: ShareAccount, nowMs: number): void {
     this.#parties.forget(account.id);
-    this.#turns?.forget(account.id);
+    this.#rounds?.forget(account.id);
     this.#use.add(-account.use.units(this.#limit, nowMs), this.#limit, nowMs);
   }
 
   /** Cancels all turns, because the limit has changed. */
-  endTurns(): void {
-    this.#turns = undefined;
+  endRounds(): void {
+    this.#rounds = undefined;
   }
 
   get #limit(): SharedLimit {
@@ -252,21 +252,23 @@ export class LeaseGranter {
       : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
     const { hourlyUse, report } = account;
     const share = Math.min(
-      fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left)),
+      fraction * (this.#rounds ? leasableInRounds(this.#limit) : leasable(this.#limit, this.#bucket.left)),
       hourlyUse === undefined ? Number.POSITIVE_INFINITY : mostOfBudget(hourlyUse, report, nowMs),
     );
     return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }
 
-  #keptFrom(account: ShareAccount, units: number, nowMs: number): number {
-    const takesTurns = this.#turns !== undefined;
-    if (this.#bucket.accounts.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
+  #forOthers(account: ShareAccount, units: number, nowMs: number): number {
+    const isInRounds = this.#rounds !== undefined;
+    if (this.#bucket.accounts.size < 2 || (this.#limit.queues && !isInRounds)) return 0;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const refilledMs = nowMs - this.#bucket.of.emptyAtMs;
-    const othersHold = takesTurns ? 0 : this.#bucket.leased - account.leased;
-    const kept = keptForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
+    const othersHold = isInRounds ? 0 : this.#bucket.leased - account.leased;
+    const forOthers = unitsForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
     // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
-    return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst)) : kept;
+    return isInRounds
+      ? Math.floor(forOthers * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst))
+      : forOthers;
   }
 
   /** The use-based allowance that the sidecar should have. */
@@ -281,11 +283,11 @@ export class LeaseGranter {
   /**
    * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
    */
-  #beginOrEndTurns(nowMs: number): void {
+  #beginOrEndRounds(nowMs: number): void {
     const { of, accounts, free } = this.#bucket;
     const isCrowded = of.isCrowded && accounts.size > FEW_SIDECARS && this.#limit.perMs > 0;
-    if (isCrowded && free.level < free.room) this.#turns ??= new Turns(nowMs);
-    else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
+    if (isCrowded && free.level < free.room) this.#rounds ??= new Rounds(nowMs);
+    else if (this.#rounds?.isOver(nowMs)) this.#rounds = undefined;
   }
 
   #recentUnitsOf(id: string, nowMs: number): RecentUnits {

@@ -9,7 +9,7 @@ import { ReserveRequests } from './reserve-requests.ts';
 /**
  * The sessions with a reply pending, now or after a save. This avoids scanning thousands of sessions for each report.
  */
-export type Listeners = Set<OwnerSession>;
+export type PendingSessions = Set<OwnerSession>;
 
 /** Collects what goes into the next reply. Times are whole monotonic milliseconds. */
 export class OwnerSession {
@@ -24,7 +24,7 @@ export class OwnerSession {
   /** As the sidecar reports them; unverified. */
   priorities = NORMAL;
   lastSeenMs: number;
-  readonly #listeners: Listeners;
+  readonly #pending: PendingSessions;
   #mustAdopt = false;
   #mustSendShares = false;
   /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
@@ -35,23 +35,23 @@ export class OwnerSession {
   /** Ends to acknowledge once their use is saved, with the buckets that the calls used. */
   readonly #unsavedEnds = new Map<number, Chain>();
 
-  constructor(sidecar: string, number: number, listeners: Listeners, nowMs: number) {
+  constructor(sidecar: string, number: number, pending: PendingSessions, nowMs: number) {
     this.sidecar = sidecar;
     this.number = number;
     this.lastSeenMs = nowMs;
-    this.#listeners = listeners;
+    this.#pending = pending;
   }
 
   /** Queues a reply that makes the sidecar adopt the epoch and session. */
   adopt(): void {
     this.#mustAdopt = true;
-    this.#listeners.add(this);
+    this.#pending.add(this);
   }
 
   /** Queues a reply with the sidecar's shares. */
   sendShares(): void {
     this.#mustSendShares = true;
-    this.#listeners.add(this);
+    this.#pending.add(this);
   }
 
   /** Announces, once, that a request may be held until `untilMs`. */
@@ -64,14 +64,14 @@ export class OwnerSession {
 
   answer(answer: ReserveReply): void {
     this.#answers.push(answer);
-    this.#listeners.add(this);
+    this.#pending.add(this);
   }
 
   /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
   end(id: number, spent: Chain | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
-    this.#listeners.add(this);
+    this.#pending.add(this);
   }
 
   /** Queues the acknowledgements whose use is now saved. */
@@ -91,7 +91,7 @@ export class OwnerSession {
     from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads'>,
     findShares: (sidecar: string) => ShareAnswers | undefined,
   ): OwnerReply | undefined {
-    if (this.#unsavedEnds.size === 0) this.#listeners.delete(this);
+    if (this.#unsavedEnds.size === 0) this.#pending.delete(this);
     const [mustAdopt, mustSendShares, answers, ended] = [
       this.#mustAdopt,
       this.#mustSendShares,
@@ -100,7 +100,7 @@ export class OwnerSession {
     ];
     if (!mustAdopt && !mustSendShares && answers.length + ended.length === 0) return undefined;
     const shares = mustSendShares && !mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
-    if (shares === undefined) this.#listeners.add(this);
+    if (shares === undefined) this.#pending.add(this);
     if (shares === undefined && answers.length + ended.length === 0) return undefined;
     this.#mustAdopt = false;
     this.#mustSendShares = shares === undefined;

@@ -224,7 +224,7 @@ export class ReserveHandler {
   /** Returns undefined if the request must wait: for recalled units, or for missing sidecars to report. */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
-    const { kept, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
+    const { forOthers, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
     const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
     const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
     if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
@@ -235,7 +235,7 @@ export class ReserveHandler {
       this.#early.add(open);
       return undefined;
     }
-    const decision = this.#decider.ownerBuckets.keeping(kept, () =>
+    const decision = this.#decider.ownerBuckets.keeping(forOthers, () =>
       this.#decider.decide(decideRequest, nowMs),
     );
     if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(requested, nowMs);

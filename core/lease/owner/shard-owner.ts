@@ -12,7 +12,7 @@ import type { KeyStanding } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
 import { CappedPriority } from './capped-priority.ts';
 import { type HeldShare, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
-import { type Listeners, OwnerSession } from './owner-session.ts';
+import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
 import type { RequestCount } from './reserve-requests.ts';
@@ -46,9 +46,9 @@ export class ShardOwner {
   readonly #shares: ShardShares;
   readonly #handler: ReserveHandler;
   /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
-  readonly #spreads: boolean;
+  readonly #supportsShares: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
-  readonly #listeners: Listeners = new Set();
+  readonly #pending: PendingSessions = new Set();
   readonly #takeover: Takeover;
   /** What missing sidecars hold of budgets from an earlier owner, by sidecar. */
   readonly #inherited = new Map<string, readonly HeldShare[]>();
@@ -72,7 +72,7 @@ export class ShardOwner {
     for (const share of start.heldShares ?? [])
       if (start.expected.has(share.sidecar))
         this.#inherited.set(share.sidecar, [...(this.#inherited.get(share.sidecar) ?? []), share]);
-    this.#spreads = start.spreads === true;
+    this.#supportsShares = start.supportsShares === true;
     this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
       this.#takeover,
@@ -144,7 +144,7 @@ export class ShardOwner {
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
   }
 
   /**
@@ -167,7 +167,7 @@ export class ShardOwner {
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const isCounted =
       this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
-    if (this.#spreads && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
+    if (this.#supportsShares && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.take(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
@@ -183,7 +183,7 @@ export class ShardOwner {
    */
   hasNothing(sidecar: string, nowMs: number): boolean {
     if (!this.#markReported(sidecar, nowMs)) return false;
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
     return true;
   }
 
@@ -196,9 +196,9 @@ export class ShardOwner {
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;
     this.#sessions.delete(sidecar);
-    this.#listeners.delete(session);
+    this.#pending.delete(session);
     for (const open of session.requests.open) this.#handler.close(open, undefined, nowMs);
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
   }
 
   /** Takes the shares of budgets that were lost with their sidecars. Each is returned once. */
@@ -219,17 +219,17 @@ export class ShardOwner {
    * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
    * return the units that an undo takes back.
    */
-  changeBudget(act: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
+  changeBudget(action: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
     const { budgets } = this.#decider;
-    const slot = budgets.find(act.bucket, nowMs);
+    const slot = budgets.find(action.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
-    if (mayWait && budgets.wantsLeased(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
+    if (mayWait && budgets.wantsLeased(slot, action, nowMs) && this.#shares.recallAll(slot, nowMs))
       return { outcome: 'pending' };
-    const result = budgets.change(act, nowMs);
+    const result = budgets.change(action, nowMs);
     this.#shares.notifyHolders(slot);
     // Requests that wait for recalled units may fit now.
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
     return result;
   }
 
@@ -256,7 +256,7 @@ export class ShardOwner {
       this.#decider.sweep(nowMs);
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
   }
 
   /** The latest time at which `wake` must be called. */
@@ -270,9 +270,9 @@ export class ShardOwner {
   /** Takes the replies to send now, by sidecar. Each is returned once. */
   takeReplies(nowMs: number): ReadonlyMap<string, OwnerReply> {
     const replies = new Map<string, OwnerReply>();
-    const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#spreads };
+    const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#supportsShares };
     // Iterate over a copy: sessions that must keep waiting add themselves again.
-    for (const session of [...this.#listeners]) {
+    for (const session of [...this.#pending]) {
       const reply = session.takeReply(from, (sidecar) => this.#shares.takeAnswers(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
     }
@@ -290,7 +290,7 @@ export class ShardOwner {
   /** Call this after the write has succeeded. */
   useSaved(due: DueUse, nowMs: number): void {
     this.#grants.useSaved(due);
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
   }
 
   /**
@@ -299,7 +299,7 @@ export class ShardOwner {
    */
   useNotSaved(nowMs: number): void {
     this.#handler.useNotSaved(nowMs);
-    this.#goOn(nowMs);
+    this.#decideAndReply(nowMs);
   }
 
   /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
@@ -324,7 +324,7 @@ export class ShardOwner {
     const known = this.#sessions.get(sidecar);
     if (known !== undefined) return known;
     this.#sessionNumbers += 1;
-    const session = new OwnerSession(sidecar, this.#sessionNumbers, this.#listeners, nowMs);
+    const session = new OwnerSession(sidecar, this.#sessionNumbers, this.#pending, nowMs);
     this.#sessions.set(sidecar, session);
     return session;
   }
@@ -345,7 +345,7 @@ export class ShardOwner {
   }
 
   /** Decides the waiting requests and queues the replies that are ready. */
-  #goOn(nowMs: number): void {
+  #decideAndReply(nowMs: number): void {
     this.#handler.decideWaiting(nowMs);
     this.#answer(nowMs);
   }
@@ -365,7 +365,7 @@ export class ShardOwner {
   #answer(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
-    for (const session of this.#listeners)
+    for (const session of this.#pending)
       session.acknowledge((spent) => this.#decider.durable?.isUnsaved(spent.slots) === true);
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);

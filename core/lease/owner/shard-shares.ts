@@ -57,7 +57,7 @@ export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
 /** What a reserve request can expect from the buckets that are leased as shares. */
 export type SharesOutlook = {
   /** By slot: units that the request must leave for other sidecars. */
-  readonly kept: ReadonlyMap<Slot, number>;
+  readonly forOthers: ReadonlyMap<Slot, number>;
   /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
   /**
@@ -160,23 +160,23 @@ export class ShardShares {
 
   /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
   beforeRequest(requested: CallAtOwner, nowMs: number): SharesOutlook {
-    const kept = new Map<Slot, number>();
+    const forOthers = new Map<Slot, number>();
     let comesByMs = nowMs;
     let isUnknown = false;
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
       bucket.granter.note(requested.sidecar, requested.call, true);
       const outlook = bucket.beforeRequest(requested.sidecar, units, nowMs);
-      if (outlook.kept > 0) kept.set(bucket.free.slot, outlook.kept);
+      if (outlook.forOthers > 0) forOthers.set(bucket.free.slot, outlook.forOthers);
       comesByMs = Math.max(
         comesByMs,
         outlook.comesByMs,
-        this.#releasedByMs(bucket, units + outlook.kept, nowMs),
+        this.#releasedByMs(bucket, units + outlook.forOthers, nowMs),
       );
       isUnknown ||=
-        bucket.free.level < units + outlook.kept && this.#isUnknown(bucket, requested.sidecar, nowMs);
+        bucket.free.level < units + outlook.forOthers && this.#isUnknown(bucket, requested.sidecar, nowMs);
       for (const other of outlook.recalled) this.#notify(other).dueBuckets.add(bucket);
     }
-    return { kept, comesByMs, isUnknown };
+    return { forOthers, comesByMs, isUnknown };
   }
 
   /** See `LeaseGranter.recallAll`. */

@@ -23,7 +23,7 @@ const LEASED_REFILL_MS = 6 * 3_600_000;
 /** A sidecar that uses little of a budget may hold this many calls: five, with its slack. */
 const FEW_CALLS = 4.5;
 /** The units left for others are at most what refills in this time. */
-const KEPT_MS = 60_000;
+const FOR_OTHERS_MS = 60_000;
 /** A denied sidecar sends a reserve request again after this time at the latest. */
 export const MOST_DENIED_MS = 15_000;
 
@@ -72,13 +72,13 @@ export type Contest = {
  * fifths of the bucket, less what the others already hold. It leaves at most one minute's refill, so any sidecar can
  * have the last units of a slow limit.
  */
-export function keptForOthers(
+export function unitsForOthers(
   limit: SharedLimit,
   { units, usedFraction, othersHold, refilledMs }: Contest,
 ): number {
-  const most = Math.min(Math.max(0, (limit.burst - units) / 2), refilledIn(limit, KEPT_MS));
-  const kept = Math.min(0.4 * refilledIn(limit, refilledMs) * usedFraction ** 0.25, most);
-  return Math.max(0, Math.floor(kept - Math.max(0, othersHold - limit.burst / 5)));
+  const most = Math.min(Math.max(0, (limit.burst - units) / 2), refilledIn(limit, FOR_OTHERS_MS));
+  const forOthers = Math.min(0.4 * refilledIn(limit, refilledMs) * usedFraction ** 0.25, most);
+  return Math.max(0, Math.floor(forOthers - Math.max(0, othersHold - limit.burst / 5)));
 }
 
 /**

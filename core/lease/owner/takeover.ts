@@ -25,7 +25,7 @@ export type OwnerStart = {
   /** Sidecars that may still run calls that an earlier owner granted. */
   readonly expected: ReadonlySet<string>;
   /** The owner may lease shares, because every replica supports them. */
-  readonly spreads?: boolean;
+  readonly supportsShares?: boolean;
   /** Default: `by-use`. */
   readonly budgetShares?: BudgetShares | undefined;
   /** What sidecars held of budgets when an earlier owner last saved that. */

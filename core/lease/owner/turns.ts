@@ -26,7 +26,7 @@ const SCALING_MS = 1_100;
 const LEAST_SCALE = 0.01;
 
 /** A sidecar that has had its turn, and the current status of the bucket. */
-export type NextTurn = {
+export type NextRound = {
   /** Units that the sidecar will want next. */
   readonly units: number;
   /** The sidecar uses so much that it must wait even though it lacked nothing. */
@@ -42,13 +42,13 @@ export type NextTurn = {
 type Tally = { taken: number; hasLacked: boolean };
 
 /** Units that all sidecars together should hold while they take turns. */
-export function leasableInTurns(limit: SharedLimit): number {
+export function leasableInRounds(limit: SharedLimit): number {
   return Math.min(leasable(limit, limit.burst), refilledIn(limit, ROUND_MS));
 }
 
 /** The turns at one bucket. Times are whole monotonic milliseconds. */
-export class Turns {
-  readonly #turns = new Map<string, { readonly atMs: number; readonly units: number }>();
+export class Rounds {
+  readonly #rounds = new Map<string, { readonly atMs: number; readonly units: number }>();
   readonly #tallies = new Map<string, Tally>();
   /** The units of all scheduled turns. */
   #units = 0;
@@ -69,7 +69,7 @@ export class Turns {
 
   /** How long the sidecar must still wait; 0 if its turn has come or it has none. */
   waitMs(id: string, nowMs: number): number {
-    const waitMs = (this.#turns.get(id)?.atMs ?? nowMs) - nowMs;
+    const waitMs = (this.#rounds.get(id)?.atMs ?? nowMs) - nowMs;
     return waitMs > EARLY_MS ? waitMs : 0;
   }
 
@@ -91,7 +91,7 @@ export class Turns {
    */
   next(
     id: string,
-    { units, isBusy, level, room, slowness }: NextTurn,
+    { units, isBusy, level, room, slowness }: NextRound,
     { perMs }: SharedLimit,
     nowMs: number,
   ): number {
@@ -101,11 +101,11 @@ export class Turns {
     if (nowMs >= this.#sweptMs + EARLY_MS) this.#sweep(Math.max(0, level) / size, nowMs);
     if (!hasLacked && !(isBusy && taken > 0)) return 0;
     const all = this.#units + units;
-    const weight = Math.max(LEAST_TAKEN, (taken * (this.#turns.size + 1)) / all);
+    const weight = Math.max(LEAST_TAKEN, (taken * (this.#rounds.size + 1)) / all);
     const missing = all + CUSHION * Math.min(size, perMs * ROUND_MS) - level;
     const waitMs = Math.floor(Math.min((this.#scale * slowness * weight * missing) / perMs, MOST_DENIED_MS));
     if (waitMs <= 0) return 0;
-    this.#turns.set(id, { atMs: nowMs + waitMs, units });
+    this.#rounds.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;
     // Otherwise one busy sidecar at a full bucket would wait a moment each time, and turns would never end.
     if (waitMs <= EARLY_MS) return 0;
@@ -115,8 +115,8 @@ export class Turns {
 
   /** Cancels the turn of a sidecar that is gone or need not wait. */
   forget(id: string): void {
-    this.#units -= this.#turns.get(id)?.units ?? 0;
-    this.#turns.delete(id);
+    this.#units -= this.#rounds.get(id)?.units ?? 0;
+    this.#rounds.delete(id);
     this.#tallies.delete(id);
   }
 
@@ -125,7 +125,7 @@ export class Turns {
     const steps = Math.min(1, (nowMs - this.#sweptMs) / SCALING_MS);
     this.#scale = Math.max(LEAST_SCALE, Math.min(1, this.#scale * 2 ** (steps * (1 - 2 * fullness))));
     this.#sweptMs = nowMs;
-    for (const [id, { atMs }] of this.#turns) if (nowMs >= atMs + LATE_MS) this.forget(id);
+    for (const [id, { atMs }] of this.#rounds) if (nowMs >= atMs + LATE_MS) this.forget(id);
   }
 
   #tallyOf(id: string): Tally {

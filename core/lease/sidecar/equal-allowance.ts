@@ -8,7 +8,7 @@ import {
   LONGEST_OUTAGE_MS,
 } from '../protocol/share-messages.ts';
 import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
-import { FallbackAllowance, IDLE_MS, type KeptAllowance } from './fallback-allowance.ts';
+import { FallbackAllowance, IDLE_MS, type SavedAllowance } from './fallback-allowance.ts';
 import { spentAhead } from './kept-share.ts';
 
 /**
@@ -17,7 +17,7 @@ import { spentAhead } from './kept-share.ts';
 const SHRUNK = 0.0005;
 
 /** The state of an equal allowance that persists across restarts. */
-export type KeptEqualAllowance = KeptAllowance & {
+export type SavedEqualAllowance = SavedAllowance & {
   readonly rule: string;
   /** An upper bound on what the disconnected sidecar spent from any bucket whose share is not saved. */
   readonly spent: number;
@@ -42,7 +42,7 @@ export class EqualAllowance {
   /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
   #spentBefore = 0;
   #spent = 0;
-  #kept: KeptEqualAllowance | undefined;
+  #saved: SavedEqualAllowance | undefined;
 
   constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
     this.held = new FallbackAllowance(nextSession);
@@ -109,42 +109,42 @@ export class EqualAllowance {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume(kept: KeptEqualAllowance, nowMs: number): void {
-    this.held.resume(kept, nowMs);
-    this.#spentBefore = kept.spent;
-    this.#kept = kept;
+  resume(saved: SavedEqualAllowance, nowMs: number): void {
+    this.held.resume(saved, nowMs);
+    this.#spentBefore = saved.spent;
+    this.#saved = saved;
   }
 
   /** Would a restart from the saved state take more than this sidecar has? */
-  get mustKeep(): boolean {
-    const kept = this.#kept;
+  get mustSave(): boolean {
+    const saved = this.#saved;
     const { allowance: part, goodMs } = this.held;
     return (
-      kept !== undefined &&
-      (part < kept.part || goodMs > kept.goodMs || this.#spentBefore + this.#spent > kept.spent)
+      saved !== undefined &&
+      (part < saved.part || goodMs > saved.goodMs || this.#spentBefore + this.#spent > saved.spent)
     );
   }
 
   /** Would a restart from the saved state take less? */
-  get mayKeep(): boolean {
+  get maySave(): boolean {
     const { allowance: part, goodMs, isCalm } = this.held;
-    const kept = this.#kept;
-    if (kept === undefined) return part > 0;
+    const saved = this.#saved;
+    if (saved === undefined) return part > 0;
     return (
-      part > kept.part ||
-      goodMs < kept.goodMs ||
-      isCalm !== kept.isCalm ||
-      this.#spentBefore + this.#spent < kept.spent
+      part > saved.part ||
+      goodMs < saved.goodMs ||
+      isCalm !== saved.isCalm ||
+      this.#spentBefore + this.#spent < saved.spent
     );
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
-  keep(): KeptEqualAllowance | undefined {
+  save(): SavedEqualAllowance | undefined {
     const { allowance: part, goodMs, isCalm } = this.held;
-    this.#kept =
+    this.#saved =
       part === 0
         ? undefined
         : { rule: this.rule.id, part, goodMs, isCalm, spent: this.#spentBefore + this.#spent };
-    return this.#kept;
+    return this.#saved;
   }
 }

@@ -13,7 +13,7 @@ const EXPIRED_REPEAT_MS = 1_000;
 export const IDLE_MS = 60_000;
 
 /** The state of an allowance that persists across restarts. `part` is the allowance. */
-export type KeptAllowance = {
+export type SavedAllowance = {
   readonly part: number;
   /** For this long after a start, the owner may not have set the allowance aside yet. */
   readonly goodMs: number;
@@ -46,7 +46,7 @@ export class FallbackAllowance {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume({ part, goodMs, isCalm }: KeptAllowance, nowMs: number): void {
+  resume({ part, goodMs, isCalm }: SavedAllowance, nowMs: number): void {
     this.allowance = part;
     this.isCalm = isCalm;
     this.goodMs = goodMs;
@@ -89,16 +89,16 @@ export class FallbackAllowance {
   }
 
   /**
-   * Must the allowance be reported now? With `isLeaving`, a report is being sent anyway and includes what is due soon.
+   * Must the allowance be reported now? With `isSending`, a report is being sent anyway and includes what is due soon.
    */
-  isDue(isLeaving: boolean, nowMs: number): boolean {
+  isDue(isSending: boolean, nowMs: number): boolean {
     if (this.#isUrgent) return true;
     const sinceMs = nowMs - this.reportedMs;
     // A new owner assumes that the first report lists everything that the sidecar has.
-    if (isLeaving && this.acked === 0 && this.allowance > 0) return true;
+    if (isSending && this.acked === 0 && this.allowance > 0) return true;
     if (!this.#isAnswered)
       return sinceMs >= (this.goodMs === 0 ? EXPIRED_REPEAT_MS : Math.max(REPEAT_MS, this.goodMs / 10));
-    return sinceMs * (isLeaving ? 2 * BEATS : BEATS) >= this.goodMs;
+    return sinceMs * (isSending ? 2 * BEATS : BEATS) >= this.goodMs;
   }
 
   /** Records that a report is being sent. */

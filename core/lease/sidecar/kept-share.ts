@@ -6,17 +6,17 @@ import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { KeptAllowance } from './fallback-allowance.ts';
+import type { SavedAllowance } from './fallback-allowance.ts';
 
 /** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
-const KEPT_FRACTION = 0.8;
-const KEPT_SLOW = 15 / 16;
-const KEPT_FAST = 0.5;
+const SAVED_FRACTION = 0.8;
+const SAVED_SLOW = 15 / 16;
+const SAVED_FAST = 0.5;
 /** No units are saved for a limit that fills faster than this. */
 const LEAST_FILL_MS = 10_000;
 
 /** What a sidecar has of one bucket. */
-export type ShareState = KeptAllowance & {
+export type ShareState = SavedAllowance & {
   readonly level: number;
   /** For a slow limit: units spent or refilled while disconnected that no owner has acknowledged. */
   readonly spent: number;
@@ -24,7 +24,7 @@ export type ShareState = KeptAllowance & {
   readonly periodEndMs: number;
 };
 
-export type KeptShare = ShareState & {
+export type SavedShare = ShareState & {
   /** The rule id, the key's level of trust, its verified user or '', and the values of `per`. */
   readonly bucket: readonly string[];
 };
@@ -34,29 +34,29 @@ export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 
 /** The state to save for a share, with a safety margin. */
 export function aheadOf(state: ShareState, { isSlow, fillMs }: SharedLimit): ShareState {
-  const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? KEPT_FAST : 0;
-  const level = Math.floor(Math.max(0, state.level) * (isSlow ? KEPT_SLOW : ofFast));
-  return { ...state, part: KEPT_FRACTION * state.part, level, spent: spentAhead(state.spent) };
+  const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? SAVED_FAST : 0;
+  const level = Math.floor(Math.max(0, state.level) * (isSlow ? SAVED_SLOW : ofFast));
+  return { ...state, part: SAVED_FRACTION * state.part, level, spent: spentAhead(state.spent) };
 }
 
 /** The amount to save for spent units, with a safety margin. */
 export function spentAhead(units: number): number {
-  return Math.floor(units / KEPT_SLOW);
+  return Math.floor(units / SAVED_SLOW);
 }
 
-/** Would a restart from `kept` take more than the sidecar has? */
-export function isTooMuch(kept: ShareState | undefined, state: ShareState): boolean {
-  if (state.spent > (kept?.spent ?? 0)) return true;
-  if (kept === undefined) return false;
-  return kept.part > state.part || kept.level > Math.max(0, state.level) || kept.goodMs < state.goodMs;
+/** Would a restart from `saved` take more than the sidecar has? */
+export function isTooMuch(saved: ShareState | undefined, state: ShareState): boolean {
+  if (state.spent > (saved?.spent ?? 0)) return true;
+  if (saved === undefined) return false;
+  return saved.part > state.part || saved.level > Math.max(0, state.level) || saved.goodMs < state.goodMs;
 }
 
-/** Would a restart from `kept` take much less than one from `ahead`? */
-export function isTooLittle(kept: ShareState | undefined, ahead: ShareState): boolean {
-  if (kept === undefined) return ahead.part + ahead.level > 0;
+/** Would a restart from `saved` take much less than one from `ahead`? */
+export function isTooLittle(saved: ShareState | undefined, ahead: ShareState): boolean {
+  if (saved === undefined) return ahead.part + ahead.level > 0;
   const isOther =
-    kept.spent > 2 * ahead.spent || kept.goodMs > ahead.goodMs || kept.periodEndMs !== ahead.periodEndMs;
-  return isOther || 2 * kept.part < ahead.part || kept.level < KEPT_FRACTION * ahead.level;
+    saved.spent > 2 * ahead.spent || saved.goodMs > ahead.goodMs || saved.periodEndMs !== ahead.periodEndMs;
+  return isOther || 2 * saved.part < ahead.part || saved.level < SAVED_FRACTION * ahead.level;
 }
 
 /** The name under which a call's bucket is saved. */

@@ -11,8 +11,8 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { EqualAllowance, type KeptEqualAllowance } from './equal-allowance.ts';
-import { callFor, type KeptShare, type Self } from './kept-share.ts';
+import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
+import { callFor, type SavedShare, type Self } from './kept-share.ts';
 import { Share, type ShareContext } from './share.ts';
 
 /** `tick` should be called this often. */
@@ -25,12 +25,12 @@ const CROWDED_FORGET_MS = 120_000;
 const REPEAT_MS = 1_000;
 const SWEEP_MS = 10_000;
 /** The shortest interval between writes that a restart does not depend on. */
-const KEEP_MS = 500;
+const SAVE_MS = 500;
 
 /** What persists across restarts. */
-export type KeptShares = {
-  readonly equalParts: readonly KeptEqualAllowance[];
-  readonly shares: readonly KeptShare[];
+export type SavedShares = {
+  readonly equalParts: readonly SavedEqualAllowance[];
+  readonly shares: readonly SavedShare[];
 };
 
 /** The tables that the holders of all shards have in common. */
@@ -66,8 +66,8 @@ export class ShareHolder {
   #isOn = false;
   /** The owner may have changed. A new one would reject reports of the last session. */
   #isInDoubt = false;
-  #keep: ((kept: KeptShares) => void) | undefined;
-  #keptMs = Number.NEGATIVE_INFINITY;
+  #save: ((saved: SavedShares) => void) | undefined;
+  #savedMs = Number.NEGATIVE_INFINITY;
   /** The saved state has something that this sidecar has given up. */
   #isStale = false;
 
@@ -77,11 +77,11 @@ export class ShareHolder {
       buckets: tables.buckets,
       standings: tables.standings,
       nextSession: () => ++this.#lastSession,
-      persists: () => this.#keep !== undefined,
+      persists: () => this.#save !== undefined,
       hurry: () => {
         this.#isReportDue = true;
       },
-      keepNow: (nowMs) => this.#write(nowMs),
+      saveNow: (nowMs) => this.#write(nowMs),
     };
   }
 
@@ -165,12 +165,12 @@ export class ShareHolder {
     if (!this.#isOn) return;
     this.#checkDue(nowMs);
     if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
-    if (this.#keep === undefined || nowMs < this.#keptMs + KEEP_MS) return;
-    this.#keptMs = nowMs;
-    const mayKeep =
-      this.#equalAllowances.some((equal) => equal.mayKeep) ||
-      [...this.#shares.values()].some((share) => share.mayKeep(nowMs));
-    if (mayKeep || this.#mustKeep(nowMs)) this.#write(nowMs);
+    if (this.#save === undefined || nowMs < this.#savedMs + SAVE_MS) return;
+    this.#savedMs = nowMs;
+    const maySave =
+      this.#equalAllowances.some((equal) => equal.maySave) ||
+      [...this.#shares.values()].some((share) => share.maySave(nowMs));
+    if (maySave || this.#mustSave(nowMs)) this.#write(nowMs);
   }
 
   /** Takes the share reports for the next report, which must be sent now. */
@@ -185,7 +185,7 @@ export class ShareHolder {
     };
     this.#isReportDue = false;
     // Save first: an owner that receives a smaller amount gives the rest to other sidecars.
-    if (this.#keep !== undefined && this.#mustKeep(nowMs)) this.#write(nowMs);
+    if (this.#save !== undefined && this.#mustSave(nowMs)) this.#write(nowMs);
     return reports;
   }
 
@@ -218,13 +218,13 @@ export class ShareHolder {
   /**
    * Records whether the owner leases shares. If not, it grants the whole limit to requests, so all shares are dropped.
    */
-  setOwnerLeases(spreads: boolean, nowMs: number): void {
+  setOwnerLeases(supportsShares: boolean, nowMs: number): void {
     this.#isInDoubt = false;
-    if (this.#isOn && !spreads) {
+    if (this.#isOn && !supportsShares) {
       this.leave(nowMs);
       this.#closing.clear();
     }
-    this.#isOn = spreads;
+    this.#isOn = supportsShares;
   }
 
   /** Closes all shares. Their units go back with the next report. */
@@ -241,21 +241,21 @@ export class ShareHolder {
   }
 
   /** Sets the function that saves the state for the next start. It must write synchronously. */
-  keepWith(keep: (kept: KeptShares) => void): void {
-    this.#keep = keep;
+  saveWith(save: (saved: SavedShares) => void): void {
+    this.#save = save;
   }
 
   /** Restores the state that an earlier process saved. Call it after `apply` and before any call. */
-  resume({ equalParts, shares }: KeptShares, self: Self, nowMs: number): void {
+  resume({ equalParts, shares }: SavedShares, self: Self, nowMs: number): void {
     this.#isOn ||= equalParts.length + shares.length > 0;
-    for (const kept of equalParts) this.#limits.get(kept.rule)?.resume(kept, nowMs);
-    for (const kept of shares) {
-      const rule = this.#limits.get(kept.bucket[0] ?? '')?.rule;
-      const call = rule && callFor(kept.bucket, rule, self);
+    for (const saved of equalParts) this.#limits.get(saved.rule)?.resume(saved, nowMs);
+    for (const saved of shares) {
+      const rule = this.#limits.get(saved.bucket[0] ?? '')?.rule;
+      const call = rule && callFor(saved.bucket, rule, self);
       if (rule === undefined || call === undefined) continue;
       const slot = this.#tables.keys.slotOf(rule, call, nowMs);
       if (this.#tables.shares[slot] === undefined)
-        this.open({ rule, slot, call }, false, nowMs)?.resume(kept, nowMs);
+        this.open({ rule, slot, call }, false, nowMs)?.resume(saved, nowMs);
     }
   }
 
@@ -347,16 +347,16 @@ export class ShareHolder {
     this.#isStale = true;
   }
 
-  #mustKeep(nowMs: number): boolean {
-    if (this.#isStale || this.#equalAllowances.some((equal) => equal.mustKeep)) return true;
-    return [...this.#shares.values()].some((share) => share.mustKeep(nowMs));
+  #mustSave(nowMs: number): boolean {
+    if (this.#isStale || this.#equalAllowances.some((equal) => equal.mustSave)) return true;
+    return [...this.#shares.values()].some((share) => share.mustSave(nowMs));
   }
 
   #write(nowMs: number): void {
     this.#isStale = false;
-    this.#keep?.({
-      equalParts: this.#equalAllowances.flatMap((equal) => equal.keep() ?? []),
-      shares: [...this.#shares.values()].flatMap((share) => share.keep(nowMs) ?? []),
+    this.#save?.({
+      equalParts: this.#equalAllowances.flatMap((equal) => equal.save() ?? []),
+      shares: [...this.#shares.values()].flatMap((share) => share.save(nowMs) ?? []),
     });
   }
 }

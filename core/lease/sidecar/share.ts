@@ -16,9 +16,9 @@ import {
 import { toWholeCall } from '../protocol/shared-call.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { FallbackAllowance, IDLE_MS } from './fallback-allowance.ts';
-import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
+import { aheadOf, bucketOf, isTooLittle, isTooMuch, type SavedShare, type ShareState } from './kept-share.ts';
 import { ShareTotals } from './share-totals.ts';
-import { SidecarTurn } from './sidecar-turn.ts';
+import { SidecarRound } from './sidecar-turn.ts';
 
 /** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;
@@ -42,7 +42,7 @@ export type ShareContext = {
   /** Makes a report due at once. */
   hurry(): void;
   /** Saves the state for the next start, synchronously. */
-  keepNow(nowMs: number): void;
+  saveNow(nowMs: number): void;
 };
 
 /** Identifies a share: its bucket, and the sidecar's number for it. */
@@ -89,8 +89,8 @@ export class Share {
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
-  readonly #turn = new SidecarTurn();
-  #kept: ShareState | undefined;
+  readonly #round = new SidecarRound();
+  #saved: ShareState | undefined;
   /** Units of the call that is about to be charged. */
   #charging = 0;
 
@@ -130,7 +130,7 @@ export class Share {
       this.#hurry();
       return false;
     }
-    if (this.#kept !== undefined || this.#fallback !== undefined) this.#writeAhead(units, level, nowMs);
+    if (this.#saved !== undefined || this.#fallback !== undefined) this.#writeAhead(units, level, nowMs);
     return true;
   }
 
@@ -166,14 +166,14 @@ export class Share {
   }
 
   /** See `FallbackAllowance.isDue`. */
-  isDue(isLeaving: boolean, nowMs: number): boolean {
+  isDue(isSending: boolean, nowMs: number): boolean {
     this.#fallBackIfExpired(nowMs);
-    if (this.held.isDue(isLeaving, nowMs)) return true;
+    if (this.held.isDue(isSending, nowMs)) return true;
     const sinceMs = nowMs - this.held.reportedMs;
     if (sinceMs < TOP_UP_MS) return false;
     const level = this.levelAt(nowMs);
     const isLow = 2 * level < (this.#answer?.share ?? 0);
-    const mayGet = nowMs >= this.#denied.untilMs && !this.#turn.isAhead(nowMs);
+    const mayGet = nowMs >= this.#denied.untilMs && !this.#round.isAhead(nowMs);
     return this.#totals.hasChanged(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
   }
 
@@ -183,7 +183,7 @@ export class Share {
     if (this.#short > 0 && mayReturn && this.held.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
-    this.#turn.take(nowMs);
+    this.#round.take(nowMs);
     const report = this.#toReport(nowMs);
     this.held.reported(nowMs);
     this.#totals.sent(report);
@@ -202,7 +202,7 @@ export class Share {
     this.#hasOwed = false;
     this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
-    this.#turn.apply(answer, nowMs);
+    this.#round.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
@@ -231,13 +231,13 @@ export class Share {
     if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
     else if (this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
     this.#denied.untilMs = 0;
-    this.#turn.end();
+    this.#round.end();
   }
 
   /** Switches to a new owner or session, which does not know this share. */
   adopt(): void {
     this.#denied.untilMs = 0;
-    this.#turn.end();
+    this.#round.end();
     this.held.beginSession();
   }
 
@@ -269,16 +269,16 @@ export class Share {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume(kept: ShareState, nowMs: number): void {
+  resume(saved: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.equal.limit;
     // The owner never takes back a saved share of a budget, so it can be spent at once.
-    this.held.resume(isBudget ? { ...kept, goodMs: 0 } : kept, nowMs);
-    this.#kept = kept;
-    this.#periodEndMs = kept.periodEndMs;
-    this.#totals.leased = kept.level + (isBudget ? kept.spent : 0);
-    this.#totals.refilled = isBudget ? 0 : kept.spent;
+    this.held.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
+    this.#saved = saved;
+    this.#periodEndMs = saved.periodEndMs;
+    this.#totals.leased = saved.level + (isBudget ? saved.spent : 0);
+    this.#totals.refilled = isBudget ? 0 : saved.spent;
     this.#setBucket(0, burst, nowMs);
-    this.#add(Math.min(kept.level, burst));
+    this.#add(Math.min(saved.level, burst));
     this.#expect();
   }
 
@@ -295,20 +295,20 @@ export class Share {
   }
 
   /** Would a restart from the saved state take more than this sidecar has? */
-  mustKeep(nowMs: number): boolean {
-    return isTooMuch(this.#kept, this.#stateAt(nowMs));
+  mustSave(nowMs: number): boolean {
+    return isTooMuch(this.#saved, this.#stateAt(nowMs));
   }
 
   /** Would a restart from the saved state take much less? */
-  mayKeep(nowMs: number): boolean {
-    return isTooLittle(this.#kept, aheadOf(this.#stateAt(nowMs), this.equal.limit));
+  maySave(nowMs: number): boolean {
+    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.equal.limit));
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
-  keep(nowMs: number): KeptShare | undefined {
+  save(nowMs: number): SavedShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
-    this.#kept = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
-    return this.#kept && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
+    this.#saved = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
+    return this.#saved && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
   }
 
   get #allowance(): number {
@@ -341,17 +341,17 @@ export class Share {
     if (isBudget) return this.#fallback === undefined ? 0 : this.#totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
     // Refilled units that are saved count as spent, because the next process will spend them.
-    const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
-    return isSlow ? this.#totals.refilledUnknown + Math.min(spent + saved, burst) : 0;
+    const savedRefill = this.name.isExtra ? 0 : Math.max(0, level - before);
+    return isSlow ? this.#totals.refilledUnknown + Math.min(spent + savedRefill, burst) : 0;
   }
 
   #writeAhead(units: number, level: number, nowMs: number): void {
     if (this.#fallback !== undefined) this.#fallback.spent += units;
-    else if (level - units >= (this.#kept?.level ?? 0)) return;
+    else if (level - units >= (this.#saved?.level ?? 0)) return;
     if (!this.#context.persists()) return;
     this.#charging = units;
     if (this.name.isExtra) this.equal.spentAlone(this.#spentAlone(level));
-    if (this.name.isExtra ? this.equal.mustKeep : this.mustKeep(nowMs)) this.#context.keepNow(nowMs);
+    if (this.name.isExtra ? this.equal.mustSave : this.mustSave(nowMs)) this.#context.saveNow(nowMs);
     this.#charging = 0;
   }
 
@@ -360,8 +360,8 @@ export class Share {
     if (this.#fallback !== undefined)
       return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
-    if (this.#turn.isAhead(nowMs)) return !this.#turn.reservesAhead(units);
-    this.#turn.take(nowMs);
+    if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
+    this.#round.take(nowMs);
     this.#short += units;
     this.#hurry();
     return false;

@@ -29,12 +29,12 @@ export class SidecarShares implements SharedBuckets {
   }
 
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const spread = rules.filter((rule) => rule.shared && rule.isDelegated !== true && isLeasable(rule));
+    const leasable = rules.filter((rule) => rule.shared && rule.isDelegated !== true && isLeasable(rule));
     this.#byRule.clear();
-    for (const rule of spread) this.#byRule.set(rule, this.of(shardOf(rule)));
+    for (const rule of leasable) this.#byRule.set(rule, this.of(shardOf(rule)));
     for (const holder of this.#holders.values())
       holder.apply(
-        spread.filter((rule) => this.#byRule.get(rule) === holder),
+        leasable.filter((rule) => this.#byRule.get(rule) === holder),
         nowMs,
       );
   }

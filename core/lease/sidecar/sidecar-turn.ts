@@ -6,7 +6,7 @@ import type { ShareAnswer } from '../protocol/share-messages.ts';
 const ANSWER_MS = 2_000;
 
 /** The turn of one share. Times are whole monotonic milliseconds. */
-export class SidecarTurn {
+export class SidecarRound {
   /** Undefined while the sidecar may send requests at any time. */
   #atMs: number | undefined;
   /** The units that a turn brings. */

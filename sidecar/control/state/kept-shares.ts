@@ -3,9 +3,9 @@
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../../core/common/plain-value.ts';
-import type { KeptEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
-import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
-import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
+import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
+import type { SavedShare } from '../../../core/lease/sidecar/kept-share.ts';
+import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { makeFolderSync } from '../../../runtime/make-folder.ts';
 import { isMissing } from '../../state-file/replace-file.ts';
@@ -17,7 +17,7 @@ const FORMAT = 2;
 export class KeptShareFile {
   readonly #folder: string;
   readonly #log: Log;
-  #shards = new Map<number, KeptShares>();
+  #shards = new Map<number, SavedShares>();
 
   constructor(folder: string, log: Log) {
     this.#folder = folder;
@@ -25,7 +25,7 @@ export class KeptShareFile {
   }
 
   /** The state that was last saved, by shard. Empty if the file is missing or unusable. */
-  read(): ReadonlyMap<number, KeptShares> {
+  read(): ReadonlyMap<number, SavedShares> {
     try {
       this.#shards = readShards(JSON.parse(readFileSync(join(this.#folder, FILE), 'utf8')));
     } catch (error) {
@@ -41,7 +41,7 @@ export class KeptShareFile {
   /**
    * Saves a shard's state synchronously. Only spending from a budget is flushed to disk: rates refill during a reboot.
    */
-  write(shard: number, kept: KeptShares): void {
+  write(shard: number, kept: SavedShares): void {
     const flush = hasLessOfBudget(this.#shards.get(shard), kept);
     this.#shards.set(shard, kept);
     const path = join(this.#folder, FILE);
@@ -70,7 +70,7 @@ export class KeptShareFile {
   }
 }
 
-function hasLessOfBudget(before: KeptShares | undefined, now: KeptShares): boolean {
+function hasLessOfBudget(before: SavedShares | undefined, now: SavedShares): boolean {
   const levels = new Map(now.shares.map(({ bucket, level }) => [bucket.join('\n'), level]));
   return (before?.shares ?? []).some(
     ({ bucket, level, periodEndMs }) => periodEndMs > 0 && (levels.get(bucket.join('\n')) ?? 0) < level,
@@ -89,7 +89,7 @@ function flushFolder(folder: string): void {
 }
 
 /** Throws if the file does not match its format. */
-function readShards(file: unknown): Map<number, KeptShares> {
+function readShards(file: unknown): Map<number, SavedShares> {
   if (!isMap(file) || (file.format !== 1 && file.format !== FORMAT) || !Array.isArray(file.shards))
     throw new Error('unknown format');
   return new Map(
@@ -109,11 +109,11 @@ function fromFormat1([name, part]: readonly [string, unknown]): unknown {
   return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }
 
-function isEqualAllowance(kept: unknown): kept is KeptEqualAllowance {
+function isEqualAllowance(kept: unknown): kept is SavedEqualAllowance {
   return isMap(kept) && hasAllowance(kept) && typeof kept.rule === 'string';
 }
 
-function isShare(kept: unknown): kept is KeptShare {
+function isShare(kept: unknown): kept is SavedShare {
   if (!isMap(kept) || !hasAllowance(kept) || !isWhole(kept.level) || !isWhole(kept.periodEndMs)) return false;
   return Array.isArray(kept.bucket) && kept.bucket.every((value) => typeof value === 'string');
 }

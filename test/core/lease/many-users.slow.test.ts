@@ -20,7 +20,14 @@ const COST = Array.from(costOf({ Requests: 1 }));
 
 /** An owner, and a sidecar that reserves each call. `elsewhere`: buckets of the replica's other shards. */
 function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
-  const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
+  const start = {
+    shard: 0,
+    epoch: 1,
+    isFirst: true,
+    saved: [],
+    expected: new Set<string>(),
+    supportsShares: true,
+  };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
   owner.apply({ revision: 1, rules, tools: [] }, 0);
   const client = new ReserveClient(0);

@@ -7,7 +7,7 @@ import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-us
 import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
-import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
+import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
@@ -171,7 +171,7 @@ export class SharedWorld {
 
   /** Its death becomes known. */
   bury(at: number): void {
-    this.#bury(this.#sidecar(at).instance, 'for good');
+    this.#bury(this.#sidecar(at).instance, 'permanent');
   }
 
   /** It is killed, and begins with what it has kept. */
@@ -181,7 +181,7 @@ export class SharedWorld {
   }
 
   /** A new process runs there. Once it reports, the owner knows that all earlier ones are dead. */
-  start(at: number, kept: KeptShares | undefined): void {
+  start(at: number, kept: SavedShares | undefined): void {
     const instance = `${this.#processes++}`;
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
     const priority = this.#priorityOf?.(at) ?? 'Normal';
@@ -225,7 +225,7 @@ export class SharedWorld {
       expected: new Set(this.#register.keys()),
       ...more,
     };
-    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, spreads: true, ...past };
+    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, supportsShares: true, ...past };
     const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs + this.ownerClockAheadMs });
     this.#owner = owner;
     this.#handedOver = undefined;

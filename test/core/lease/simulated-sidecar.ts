@@ -8,7 +8,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
-import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import { type SavedShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
 import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
@@ -35,7 +35,7 @@ export type SidecarStart = {
   /** Its milliseconds in one true one. */
   readonly clockRate: number;
   /** Of an earlier process. */
-  readonly kept: KeptShares | undefined;
+  readonly kept: SavedShares | undefined;
   readonly send: (report: SidecarReport) => void;
 };
 
@@ -56,7 +56,7 @@ type OpenCall = {
 export class SimulatedSidecar {
   readonly instance: string;
   /** What is in its state folder, and how often that was written. */
-  kept: KeptShares | undefined;
+  kept: SavedShares | undefined;
   writes = 0;
   /** Bands of `warnAt` that it has warned of. */
   readonly warnings: number[] = [];
@@ -80,7 +80,7 @@ export class SimulatedSidecar {
     this.apply([rule], 1);
     this.#shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
     if (kept !== undefined) this.#shares.resume(kept, createCall(), this.#nowMs);
-    this.#shares.keepWith((written) => {
+    this.#shares.saveWith((written) => {
       this.kept = written;
       this.writes += 1;
     });

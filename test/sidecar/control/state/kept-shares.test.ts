@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { KeptShares } from '../../../../core/lease/sidecar/share-holder.ts';
+import type { SavedShares } from '../../../../core/lease/sidecar/share-holder.ts';
 import { KeptShareFile } from '../../../../sidecar/control/state/kept-shares.ts';
 import { createRate, MINUTE_MS } from '../../../core/lease/figures.ts';
 import { allowedOf } from '../../../core/lease/meter.ts';
@@ -8,7 +8,7 @@ import { createFolder, type Folder } from '../../../folder.ts';
 
 const PART = { part: 0.25, goodMs: 10_000, isCalm: true };
 const SHARE = { ...PART, bucket: ['rule', 'claimed', '', 'ann'], level: 7, spent: 0, periodEndMs: 1 };
-const KEPT: KeptShares = { equalParts: [{ ...PART, rule: 'rule', spent: 3 }], shares: [SHARE] };
+const KEPT: SavedShares = { equalParts: [{ ...PART, rule: 'rule', spent: 3 }], shares: [SHARE] };
 
 let folder: Folder;
 let said: unknown[];
