@@ -1,8 +1,8 @@
-// The rows of all buckets, and their arithmetic: refill, charge and refund. Each bucket is a row of numbers in one typed
+// The rows of all buckets, and their refill, charge and refund. Each bucket is a row of numbers in one typed
 // array, so a decision reads one cache line for each bucket and no objects. Invariants:
 // - Levels are whole numbers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
 //   loses nothing, however often a bucket is read.
-// - The time of a bucket never goes back. It is in whole monotonic milliseconds.
+// - A refill never moves the time of a bucket back. Time is in whole monotonic milliseconds.
 // - A refund never leaves a bucket fuller than if the call had reserved only what it used.
 
 import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
@@ -89,7 +89,6 @@ export abstract class BucketRows {
     return this.at(slot, LEVEL);
   }
 
-  /** Bucket size in units. */
   capacityOf(slot: Slot): number {
     return this.at(slot, CAPACITY);
   }

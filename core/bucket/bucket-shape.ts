@@ -1,4 +1,5 @@
 // What a bucket enforces: its numbers, and its kind (token bucket, gauge, budget, window log or session set).
+// Invariant: a shape has one kind. It never has both a `calendar` and a `side`.
 
 import { type Calendar, NOMINAL_SECONDS } from '../common/calendar.ts';
 
@@ -16,7 +17,7 @@ export type BucketShape = {
   readonly limit: number;
   readonly windowMs: number;
   readonly calendar?: Calendar;
-  /** Absent for token buckets, gauges and budgets. */
+  /** Makes a window log or a session set. */
   readonly side?: WindowKind;
 };
 

@@ -1,6 +1,6 @@
 // The state of all buckets, in layers over the same rows: bucket-rows.ts, budget-rows.ts, lease-rows.ts and this file.
 // This one edits limits, saves and resumes use, and computes waits. Invariants:
-// - An edit of a limit gives no units away: what was used stays used, or is remembered as forgiven.
+// - An edit of a limit forgets no use: what was used stays used, or is remembered as forgiven.
 // - Only a bucket that equals a new one is forgettable, so an eviction resets no limit.
 
 import { FIELDS } from './bucket-rows.ts';
@@ -33,6 +33,7 @@ export class BucketTable extends LeaseRows {
   /** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
   isForgettable(slot: Slot, nowMs: number): boolean {
     if (this.isOpen(slot) || this.shares.has(slot) || this.extrasOf(slot) !== undefined) return false;
+    // A new budget could hand out a period that this one has handed out.
     if (this.isBudget(slot) && this.budgetOf(slot).doubtsClock(nowMs)) return false;
     this.refill(slot, nowMs);
     return this.levelOf(slot) >= this.capacityOf(slot) && this.forgiven.of(slot, this.at(slot, WINDOW)) === 0;
@@ -142,10 +143,7 @@ export class BucketTable extends LeaseRows {
     return Math.max(1, Math.ceil(endMs - this.wallMs(nowMs)));
   }
 
-  /**
-   * Whole milliseconds until the bucket holds `amount`, if nothing else is charged; Infinity for never. Refill it
-   * first.
-   */
+  /** Whole milliseconds until the bucket holds `amount`, without other charges; Infinity for never. Refill it first. */
   waitMs(slot: Slot, amount: number, nowMs: number): number {
     const missing = amount - this.levelOf(slot);
     if (missing <= 0) return 0;
@@ -158,9 +156,7 @@ export class BucketTable extends LeaseRows {
     return msToRefill({ limit, windowMs: this.at(slot, WINDOW) }, missing, this.at(slot, FRACTION));
   }
 
-  /**
-   * Milliseconds, with their fraction, in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets.
-   */
+  /** Fractional milliseconds in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets. */
   refillMs(slot: Slot, amount: number): number {
     const limit = this.refillLimit(slot);
     return limit === 0 ? Number.POSITIVE_INFINITY : (amount * this.at(slot, WINDOW)) / limit;

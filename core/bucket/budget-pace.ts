@@ -1,6 +1,6 @@
 // `budget.pace`: a budget becomes available bit by bit over its period. Calls are decided as if the bucket lacked the
-// units that are not due yet. The pace has no state, so it is the same after a restart and at another owner. Saved use,
-// views and warnings are about the whole budget.
+// units that are not due yet. Saved use, views and warnings are about the whole budget.
+// Invariant: the pace has no state, so it is the same after a restart and at another owner.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import type { BucketShape, Slot } from './bucket-shape.ts';

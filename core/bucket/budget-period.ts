@@ -1,8 +1,7 @@
 // Which period a budget is in, under a wall clock that may jump either way.
 //
 // A jump ahead looks like a machine that slept, so it resets a budget. Only the jump back shows that a clock was wrong,
-// and not which of the two times was. So these rules hold for both:
-//
+// and not which of the two times was. So these invariants hold for both:
 // - A jump back frees no use, and the period ends no later than the next one by the clock.
 // - A clock that runs on into the following period always resets the budget, so every announced wait is true.
 // - A jump to where the clock came from resets nothing. Nor does any jump ahead, once two were undone in a row.
@@ -43,6 +42,7 @@ export function followClock(
   }
   const recent = setBack?.toEndMs === lastEndMs ? setBack : undefined;
   const isDoubted = endMs === setBack?.fromEndMs || (recent?.times ?? 0) >= MOST_TIMES;
+  // A clock that jumps back and forth must not hand out a period with each jump.
   return { periodEndMs: endMs, setBack: recent, isReset: startMs <= lastEndMs || !isDoubted };
 }
 

@@ -1,6 +1,6 @@
 // The budgets among the rows, and the wall clock that ends their periods. Invariants:
-// - Monotonic time never refills a budget. Only `setWallClock` and `restart` begin a new period.
-// - No budget resets before `nextResetWallMs`.
+// - Monotonic time never refills a budget. Only the wall clock and `restart` reset it.
+// - The wall clock resets no budget before `nextResetWallMs`.
 // - The capacity of a budget is its limit plus the extra amounts of its running period.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';

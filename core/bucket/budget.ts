@@ -1,8 +1,7 @@
-// A budget: a limit for each calendar period. This is where a budget resets, and carries its debt into the next period.
-//
-// A budget does not refill within a period. Each period begins with the whole limit, less the debt of the one before.
-// A call belongs to the period in which it was allowed, however late it ends. Its refund or overrun changes that period,
-// and later periods only through the debt that they inherited.
+// A budget: a limit for each calendar period. This is where it resets. Invariants:
+// - It does not refill within a period. Each period begins with the whole limit, less the debt of the one before.
+// - A call belongs to the period in which it was allowed, however late it ends (up to MAX_CLOSED periods). Its refund
+//   or overrun changes that period, and later periods only through the debt that they inherited.
 
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
 import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
@@ -103,7 +102,7 @@ export class Budget implements SideBucket {
   }
 
   /**
-   * For a budget, time passes in whole periods: this resets it. Call it only when the period has ended. If several have passed, each has paid one limit of the
+   * Resets the budget. Call it only when the period has ended. If several have passed, each has paid one limit of the
    * debt. They are counted as if each had the greatest possible length, so that no debt is forgotten.
    */
   advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {

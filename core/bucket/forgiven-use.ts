@@ -1,6 +1,6 @@
-// Use that was forgiven when a limit was lowered, so that the change put no token bucket into debt. It is remembered,
-// and counts again if the limit is raised. A full bucket pays it off with the refill that it cannot hold. So lowering
-// and raising a limit gives no units away.
+// Use that was forgiven when a limit was lowered, so that the change put no token bucket into debt.
+// Invariant: lowering and raising a limit gives no units away. Forgiven use counts again if the limit is raised, until
+// a full bucket has paid it off with the refill that it cannot hold.
 
 import type { Slot } from './bucket-shape.ts';
 
@@ -19,7 +19,6 @@ export class ForgivenUse {
     return owed === undefined ? 0 : Number((owed + BigInt(windowMs) - 1n) / BigInt(windowMs));
   }
 
-  /** Forgives `units` more. */
   add(slot: Slot, units: number, windowMs: number): void {
     this.pay(slot, -BigInt(units) * BigInt(windowMs));
   }

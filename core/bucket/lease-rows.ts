@@ -1,5 +1,4 @@
-// The rows of shared limits: an owner's bucket, of which units are leased, and a sidecar's share or mirror of it.
-// Invariants:
+// The rows of shared limits: an owner's bucket with leased units, and a sidecar's share or mirror of it. Invariants:
 // - An owner's bucket does not refill into the room of leased units. Otherwise they could be spent twice.
 // - A share starts empty, and refills only at the rate that `setShare` gives it.
 
@@ -12,10 +11,7 @@ const { LEVEL, UPDATED_AT, CAPACITY, LIMIT, WINDOW, FRACTION } = FIELDS;
 /** The window of a share, in which its limit counts millionths of a unit per second. */
 const MICRO_WINDOW_MS = 1e9;
 
-/**
- * The rate at which an owner is expected to lease, in thousandths of a unit per second. `periodEndMs` is 0 except for
- * budgets.
- */
+/** The rate at which an owner is expected to lease, in thousandths of a unit per second, and a budget's period. */
 type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number };
 
 /** The refill rate of a share, in thousandths of a unit per second, and its capacity. */
@@ -154,10 +150,7 @@ export abstract class LeaseRows extends BudgetRows {
     return this.isBudget(slot) ? Math.min(this.budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
   }
 
-  /**
-   * The rate from which waits are computed. Of a leased bucket, a tenth of the rate comes back as soon as a call wants
-   * it.
-   */
+  /** The rate from which waits are computed. A tenth of a leased rate comes back as soon as a call wants it. */
   protected refillLimit(slot: Slot): number {
     const leased = this.leased.get(slot);
     const tenth = leased === undefined ? 0 : Math.ceil(leased.wholeLimit / 10);

@@ -1,5 +1,5 @@
-// The exact refill of a token bucket. A partly refilled unit is a numerator over the window. Products that are too
-// large for a double are computed in BigInt.
+// The refill of a token bucket. A partly refilled unit is a numerator over the window.
+// Invariant: results are exact. Products that are too large for a double are computed in BigInt.
 
 /** Products up to this size are exact in a double and so is the floor of their quotient. */
 export const EXACT_PRODUCT = 2 ** 52;
@@ -19,10 +19,7 @@ export function refilledUnits(
   return { units: Number(exact / window), part: Number(exact % window) };
 }
 
-/**
- * Whole milliseconds in which `units` refill, if the numerator `part` of the first is there already. Not for a rate of
- * 0.
- */
+/** Whole milliseconds in which `units` refill, given the numerator `part` of the first. Not for a rate of 0. */
 export function msToRefill({ limit, windowMs }: RefillRate, units: number, part: number): number {
   const product = units * windowMs;
   if (product <= EXACT_PRODUCT) return Math.ceil((product - part) / limit);

@@ -1,4 +1,5 @@
 // How much of a refund a token bucket may still take back.
+// Invariant: a refund never leaves the bucket fuller than if the call had reserved only what it used.
 //
 // Take a reservation of 100 allowed at time a, settled at t with nothing used. Had the bucket been charged nothing at a,
 // it would have been fuller by 100 since, but never above its capacity: whatever would have overflowed is lost. So the

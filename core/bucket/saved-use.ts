@@ -1,4 +1,5 @@
 // The use of a bucket as it persists across restarts, and how much of it still counts later.
+// Invariant: saved use may be above the true use, but never below. So a restart gives no units away.
 
 import type { BucketShape } from './bucket-shape.ts';
 import type { SetBack } from './budget-period.ts';
@@ -15,13 +16,10 @@ export type IdleEnd = {
 
 /** The use of one bucket at one time. */
 export type SavedUse = {
-  /** Units used. It may be above the true use, but never below. */
   readonly used: number;
-  /** When that was, by the wall clock. */
+  /** When `used` units were used, by the wall clock. */
   readonly wallMs: number;
-  /**
-   * The highest limit in the running period, and the end of a budget's period by the wall clock (0 for other buckets).
-   */
+  /** The highest limit in the running period, and the wall-clock end of a budget's period (otherwise 0). */
   readonly mostAllowed: number;
   readonly periodEndMs: number;
   /** The extra amounts of a budget in that period. */

@@ -1,12 +1,12 @@
-// The sessions that are active under one limit: those with an allowed call within the last window. No window, wherever
-// it begins, has more active sessions than the limit, because each new session is counted beside all others. Denied
-// sessions are not remembered, so the limit also bounds the memory.
+// The sessions that are active under one limit: those with an allowed call within the last window. Invariants:
+// - No window, wherever it begins, has more active sessions than the limit: each new one is counted beside all others.
+// - Denied sessions are not remembered, so the limit also bounds the memory.
 
 import type { BucketRow } from './side-bucket.ts';
 import { WindowBucket } from './window-bucket.ts';
 import type { Release } from './window-room.ts';
 
-/** When each active session last had a call allowed. A bucket of `limit` units has at most `limit` sessions. */
+/** When each active session last had a call allowed. */
 export class SessionSet extends WindowBucket {
   readonly kind = 'Sessions';
   /** By name, least recently active first. Sessions whose name is unknown have a number. */
@@ -41,9 +41,7 @@ export class SessionSet extends WindowBucket {
     this.#unnamed = Math.max(this.#unnamed, replaced.#unnamed);
   }
 
-  /**
-   * Each unit that was charged without a name counts as a session. That happens when a key leaves an overflow bucket.
-   */
+  /** Each unit that was charged without a name counts as a session, as when a key leaves an overflow bucket. */
   advance({ level, capacity, atMs }: BucketRow, nowMs: number): number {
     for (let known = this.#activeAtMs.size; known < capacity - level; known++)
       this.#activeAtMs.set(this.#unnamed++, atMs);

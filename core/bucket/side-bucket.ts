@@ -1,8 +1,6 @@
-// The kinds of bucket that need more state than their row in the table: budgets, window logs and session sets. That
-// state is the bucket's "side". Token buckets and gauges have none.
-//
-// A decision reads and charges only the row, whatever the kind. The side learns of those charges when time passes.
-// Reservations are numbered in ascending order. That number is a reservation's "mark".
+// The "side" of a budget, window log or session set: the state that does not fit its row in the table. Invariants:
+// - A decision reads and charges only the row, whatever the kind. The side learns of those charges when time passes.
+// - Reservations are numbered in ascending order. That number is a reservation's "mark".
 
 import type { SavedUse } from './saved-use.ts';
 

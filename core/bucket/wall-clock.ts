@@ -1,4 +1,5 @@
 // The wall clock, by which the periods of budgets end. All else in the engine runs on monotonic time.
+// Invariant: between two calls of `set`, it runs exactly as monotonic time does.
 
 /** A wall clock that differs from monotonic time by more than this has jumped. Less is drift and rounding. */
 export const JUMP_MS = 1_000;
@@ -20,7 +21,6 @@ export class WallClock {
     this.#offsetMs = wallMs - nowMs;
   }
 
-  /** The wall clock at a monotonic time. */
   at(nowMs: number): number {
     return nowMs + this.#offsetMs;
   }

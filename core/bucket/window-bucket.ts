@@ -1,4 +1,5 @@
-// What window logs and session sets have in common: each unit is used for one window, and then comes back.
+// What window logs and session sets have in common.
+// Invariant: each used unit comes back after one window, even if only the row knows of its charge yet.
 
 import type { WindowKind } from './bucket-shape.ts';
 import { hasExpired, isOutdated, type SavedUse } from './saved-use.ts';

@@ -1,6 +1,6 @@
-// A sliding window log, for `strict` limits: each charge is used for exactly one window. So no window, wherever it
-// begins, has more charges than the limit. The charges of one millisecond are one entry, and a bucket of `limit` units
-// has at most `limit` entries.
+// A sliding window log, for `strict` limits. Invariants:
+// - Each charge is used for exactly one window. So no window, wherever it begins, has more charges than the limit.
+// - The charges of one millisecond are one entry, and a bucket of `limit` units has at most `limit` entries.
 
 import type { BucketRow } from './side-bucket.ts';
 import { WindowBucket } from './window-bucket.ts';

@@ -1,6 +1,5 @@
-// When a window log or session set has room for a call: as soon as enough units have come back, of those that are used
-// and those that are promised to queued calls. A call that comes at that time takes no unit that was promised to
-// another.
+// When a window log or session set has room for a call: as soon as enough used and promised units have come back.
+// Invariant: a call that comes at that time takes no unit that was promised to a queued call.
 
 /** Units that come back together, unless something changes before. */
 export type Release = { readonly atMs: number; readonly units: number };

@@ -1,5 +1,6 @@
-// Divides one half of a rate into fallback allowances, and tracks which sidecars are disconnected and may be using
-// theirs. An allowance grows only by what is free. A reduction frees nothing until the sidecar acknowledges it.
+// Divides one half of a rate into fallback allowances, and tracks which sidecars may be using theirs. Invariants:
+// - An allowance grows only by what is free of that half. A reduction frees nothing until it is acknowledged.
+// - A sidecar counts as disconnected before its answer expires, so before it uses its allowance.
 
 import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
@@ -31,13 +32,13 @@ type Entry = {
   sent: SentAnswer[];
 };
 
-/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
+/** Sidecar ids are any strings that the owner chooses. */
 export class AllowanceTable {
   readonly #entries = new Map<string, Entry>();
   readonly #disconnectedSinceMs = new Map<string, number>();
   /** The allowances of disconnected sidecars, summed by the time of disconnection. */
   readonly #inUseSums = new Map<number, AllowanceInUse>();
-  /** A cache; undefined after a change. */
+  /** Caches `inUse` until the next change. */
   #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
   /** No answer expires before this time. */
@@ -85,13 +86,11 @@ export class AllowanceTable {
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
     const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
     const isDisconnected = this.#check(id, entry, nowMs);
+    // A disconnected sidecar may still use its larger allowance, so no other may get it.
     if (!isDisconnected || largest > entry.allowance) this.#setAllowance(id, entry, largest);
   }
 
-  /**
-   * Grows an allowance towards `wanted`, as far as other sidecars and `missing` leave room. Returns the allowance to
-   * send.
-   */
+  /** Grows an allowance towards `wanted`, as far as others and `missing` leave room. Returns the one to send. */
   grow(id: string, wanted: number, missing: number): number {
     const entry = this.#entryOf(id);
     if (wanted > entry.allowance && !this.#disconnectedSinceMs.has(id))
@@ -107,6 +106,7 @@ export class AllowanceTable {
   answer(id: string, allowance: number, goodMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
+    // A merged answer has the larger allowance and the earlier end, so too little is never set aside.
     const joined = entry.sent.length < MAX_SENT ? undefined : entry.sent.pop();
     const untilMs = Math.min(
       nowMs + Math.floor(EARLIER * goodMs),
@@ -129,7 +129,6 @@ export class AllowanceTable {
     this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + STEP_MS);
   }
 
-  /** Frees the sidecar's allowance. */
   remove(id: string): void {
     this.#sum -= this.allowanceOf(id);
     this.#addInUse(id, -this.allowanceOf(id));
@@ -161,7 +160,7 @@ export class AllowanceTable {
     entry.allowance = allowance;
   }
 
-  /** Does nothing if the sidecar is connected. */
+  /** Changes the sum of the allowances in use, if the sidecar is disconnected. */
   #addInUse(id: string, more: number): void {
     const sinceMs = this.#disconnectedSinceMs.get(id);
     if (sinceMs === undefined || more === 0) return;

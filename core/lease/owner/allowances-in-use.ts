@@ -1,11 +1,11 @@
 // The fallback allowances that disconnected sidecars may be using, and how many units those may have refilled.
+// Invariant: a set never changes, and each allowance refills at most its fraction of the burst.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
 /** An allowance, from 0 to 1, and the time since which its sidecar may be using it. */
 export type AllowanceInUse = { readonly allowance: number; readonly sinceMs: number };
 
-/** An immutable set of such allowances. */
 export class AllowancesInUse {
   /** The sum of the allowances. */
   readonly allowance: number;

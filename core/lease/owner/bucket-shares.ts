@@ -1,5 +1,7 @@
-// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned.
-// `LeaseGranter` decides how much each sidecar gets.
+// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned. Invariants:
+// - A unit leaves the owner's bucket before it is leased. `LeaseGranter` decides how many do.
+// - Units that a sidecar may have spent never return to the bucket.
+// - `leased` is the sum over all accounts, and none of them is negative.
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import {
@@ -10,7 +12,7 @@ import {
 } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
-import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
+import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { isResumed, type SidecarDeath } from './held-share.ts';
@@ -31,15 +33,13 @@ import { mostLeasedUnits, toHourlyUse } from './share-size.ts';
 /** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
 
-/**
- * A sidecar spends a budget without reporting only 2 s after it counts as disconnected. This is that, less clock drift.
- */
+/** A sidecar spends a budget unreported only 2 s after it counts as disconnected. This is that, less clock drift. */
 const BUDGET_MARGIN_MS = 1_900;
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
-/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
+/** Sidecar ids are any strings that the owner chooses. */
 export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
@@ -73,7 +73,6 @@ export class BucketShares implements BucketStatus {
     this.#update(0, nowMs);
   }
 
-  /** The accounts of the sidecars that have a share. */
   get accounts(): ReadonlyMap<string, ShareAccount> {
     return this.#accounts;
   }
@@ -128,9 +127,11 @@ export class BucketShares implements BucketStatus {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
       return 0;
     }
+    // The last report of the earlier share has not arrived, so its units may have been spent.
     if (report.bucket > number) this.gone(id, 'permanent', nowMs);
     this.#refill(nowMs);
     const account = this.#accounts.get(id) ?? this.#join(id, report, nowMs);
+    // A late report of an earlier session would set the totals back.
     if (report.session < account.report.session) return 0;
     this.of.countReport(nowMs);
     this.granter.reported(id, nowMs);
@@ -219,6 +220,7 @@ export class BucketShares implements BucketStatus {
   close(nowMs: number): boolean {
     if (this.#accounts.size > 0 || !this.#leases.isEmpty) return false;
     this.#refill(nowMs);
+    // New accounts would forget what is set aside, unless the bucket is full anyway.
     if (this.#allowancesAside > 0 && this.free.room > 0) return false;
     this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
     return true;
@@ -231,14 +233,11 @@ export class BucketShares implements BucketStatus {
     this.#refill(nowMs);
     const inUse = this.allowances.inUseOf(id);
     if (inUse !== undefined)
+      // It may have spent all that its allowance refilled, and will never report that.
       this.free.take(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
-    const unreported = Math.ceil(Math.max(account.report.largest, account.leased * UNREPORTED_FRACTION));
-    const mayBeCutOff =
-      inUse !== undefined && (account.report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS);
+    // A process that resumes the share will spend it. Units that were returned too would be spent twice.
     const mayResume = isResumed(account.report, death);
-    // Only a budget gets units back. A rate refills by itself.
-    const returned =
-      this.#limit.isBudget && !mayBeCutOff && !mayResume ? Math.max(0, account.leased - unreported) : 0;
+    const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
     const lost = mayResume ? 0 : account.leased - returned;
     this.#remove(account, nowMs);
     this.#update(returned, nowMs);
@@ -255,6 +254,19 @@ export class BucketShares implements BucketStatus {
 
   get #allowancesInUse(): number {
     return this.of.allowances.inUse.allowance + this.allowances.inUse.allowance + this.#missingAllowances;
+  }
+
+  /** The units of a dead sidecar's share that go back to a budget. A rate gets none: it refills by itself. */
+  #certainlyUnspent(
+    { report, leased }: ShareAccount,
+    inUse: AllowanceInUse | undefined,
+    nowMs: number,
+  ): number {
+    if (!this.#limit.isBudget) return 0;
+    // Without an owner a sidecar spends its whole share unreported. Returning it would overspend the budget.
+    if (inUse !== undefined && (report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS)) return 0;
+    // Even a connected sidecar spends this much before the owner knows of it.
+    return Math.max(0, leased - Math.ceil(Math.max(report.largest, leased * UNREPORTED_FRACTION)));
   }
 
   #createHeadroom(nowMs: number): Headroom {
@@ -293,10 +305,7 @@ export class BucketShares implements BucketStatus {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /**
-   * Units counted both as leased and as refilled. A disconnected sidecar keeps both in one bucket, sized by its
-   * allowance.
-   */
+  /** Units counted both as leased and as refilled. A disconnected sidecar has both in one bucket of its allowance. */
   #countedTwice(nowMs: number): number {
     let units = 0;
     if (this.allowances.disconnectedIds.size > FEW_SIDECARS) return units;
@@ -381,6 +390,7 @@ export class BucketShares implements BucketStatus {
   #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
     const sinceMs = nowMs - refundAgeMs;
     if (units <= 0) return 0;
+    // A refund of an earlier period would enlarge this one.
     if (this.#limit.isBudget) return sinceMs >= this.#period.sinceMs ? units : 0;
     return Math.floor(this.#headroom.refund(units, sinceMs));
   }

@@ -1,5 +1,5 @@
-// Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify the
-// priority. It accepts at most the highest one that the policies give in the sidecar's namespace.
+// Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify it.
+// Invariant: no weight is above the highest one that the policies give in the sidecar's namespace.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { highestIn, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';

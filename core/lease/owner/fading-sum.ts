@@ -1,6 +1,6 @@
-// A sum that decays exponentially, to measure a recent rate without storing events.
+// A sum that decays exponentially, to measure a recent rate without storing events. Invariant: it is never below 0.
 
-/** After `memoryMs`, an amount counts for 1/e of itself. Times are whole monotonic milliseconds. */
+/** After `memoryMs`, an amount counts for 1/e of itself. */
 export class FadingSum {
   #value = 0;
   #atMs = 0;

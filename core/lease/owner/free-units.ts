@@ -1,8 +1,7 @@
-// The owner's own bucket of a shared limit. It holds the units that are not leased, less what disconnected sidecars may
-// have refilled from their fallback allowances.
-//
-// Those refills are set aside, not spent. When a sidecar reconnects they are released, and it is charged what it
-// reports.
+// The owner's own bucket of a shared limit: the units that are not leased. Invariants:
+// - The bucket does not refill into the room of leased units, nor at the rate of allowances that may be in use.
+// - What disconnected sidecars may have refilled is set aside, not spent. When a sidecar reconnects that is released,
+//   and it is charged what it reports.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
@@ -17,10 +16,7 @@ export type Elsewhere = {
   /** Units that sidecars hold. */
   readonly leased: number;
   readonly inUse: readonly AllowancesInUse[];
-  /**
-   * Further units that missing sidecars may hold. `surplus` of them were still in the bucket when its accounts were
-   * opened.
-   */
+  /** Further units that missing sidecars may hold. `surplus` of them were in the bucket when its accounts opened. */
   readonly missing: { readonly held: number; readonly surplus: number };
   /** The timed leases of sidecars of earlier versions. */
   readonly leases: BucketPart;
@@ -34,7 +30,6 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
   leases: { milliPerS: 0, burst: 0 },
 };
 
-/** Times are whole monotonic milliseconds. */
 export class FreeUnits {
   readonly slot: Slot;
   readonly #tables: DeciderTables;
@@ -46,9 +41,7 @@ export class FreeUnits {
   #aside = 0;
   /** The portion of `#aside` that covers what missing sidecars may hold. */
   #surplus = 0;
-  /**
-   * A bucket refills by whole units per window. The remainder is summed here; for "1 a minute" it is the whole refill.
-   */
+  /** A bucket refills by whole units per window. This sums the remainder: for "1 a minute", the whole refill. */
   #roundedPerMs = 0;
   #rounded = 0;
 
@@ -69,7 +62,6 @@ export class FreeUnits {
     return this.#tables.buckets.missingOf(this.slot);
   }
 
-  /** Units that are set aside. */
   get aside(): number {
     return this.#aside;
   }
@@ -105,7 +97,7 @@ export class FreeUnits {
     this.#tables.touch(this.slot);
   }
 
-  /** See `BucketTable.roundDown`. */
+  /** See `LeaseRows.roundDown`. */
   roundDown(): void {
     this.#tables.buckets.roundDown(this.slot);
   }

@@ -1,5 +1,5 @@
-// Tracks the least room that a bucket has had since a given time. That bounds a refund: if the call had reserved less
-// from the start, anything more would have overflowed the bucket.
+// Tracks the least room that a bucket has had since a given time.
+// Invariant: no refund exceeds that room. Had the call reserved less, anything more would have overflowed the bucket.
 
 const SLOTS = 64;
 

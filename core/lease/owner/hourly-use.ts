@@ -1,5 +1,4 @@
 // An hour of one sidecar's use of a budget. It sizes the sidecar's share, and so what is lost with the sidecar.
-//
 // Invariant: once the sidecar has used the budget for an hour, the result is at most what it used in the last hour.
 // Before that, the missing part of the hour is estimated, but only from a pace that the sidecar has kept up.
 
@@ -14,7 +13,6 @@ const LEAST_PACE_MS = 30_000;
 /** All units that were used before `atMs`. */
 type Mark = { readonly atMs: number; readonly total: number };
 
-/** Times are whole monotonic milliseconds. */
 export class HourlyUse {
   readonly #sinceMs: number;
   /** Oldest first. */

@@ -1,8 +1,6 @@
-// Accounts for the units of one rate bucket that sidecars have from before this owner took over.
-//
-// The earlier owner saved its leases as used. But the saved level has refilled since, as if sidecars had neither held
-// nor refilled anything. So the bucket is charged the larger of two amounts: what they refilled, and what they had
-// beyond the bucket's room.
+// Accounts for the units of one rate bucket that sidecars have from before this owner took over. The earlier owner
+// saved its leases as used. But the saved level has refilled since, as if sidecars had neither held nor refilled any.
+// Invariant: the charge never falls, and covers both what they refilled and what they had beyond the bucket's room.
 
 /** `join` and `settle` return the units to charge to the bucket now. */
 export class Inheritance {

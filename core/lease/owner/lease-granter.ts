@@ -1,11 +1,8 @@
-// Grants leases: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it.
-//
-// A lease adds units to a sidecar's share, which the sidecar then spends without the owner. While the bucket is nearly
-// full, the shares hold most of it. As it empties, the units gather at the owner.
-//
-// An allowance is not units, but the fraction of the rate that a sidecar may use while the owner is unavailable. Half of
-// the rate is divided equally, and half by recent use. The same fraction sets the size of the sidecar's share.
-// A share of a budget is lost with its sidecar, so it is also bounded by what that sidecar uses.
+// Grants leases: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it. While
+// the bucket is nearly full, the shares hold most of it. As it empties, the units gather at the owner. Invariants:
+// - A lease takes only free units, and none while calls wait for them or the sidecar is disconnected.
+// - A target share is at most the sidecar's fraction of the leasable units. For a rate, that fraction is its allowance.
+// - A share of a budget is lost with its sidecar, so under `by-use` it is also bounded by what that sidecar uses.
 
 import type { Call } from '../../call/call.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
@@ -17,10 +14,10 @@ import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { leasableInRounds, Rounds } from './turns.ts';
 import { deniedMs, leasable, mostOfBudget, unitsForOthers } from './share-size.ts';
+import { leasableInRounds, Rounds } from './turns.ts';
 
-/** No sidecar waits for a turn while the bucket is fuller than this. */
+/** No sidecar waits for a round while the bucket is fuller than this. */
 const NEARLY_FULL = 0.9;
 
 /** For an answer that denies no calls in advance. */
@@ -69,13 +66,12 @@ export interface BucketStatus {
   isDisconnected(id: string): boolean;
 }
 
-/** Times are whole monotonic milliseconds. */
 export class LeaseGranter {
   readonly #bucket: BucketStatus;
   readonly #recall = new Recall();
   readonly #use = new RecentUse();
   readonly #parties: Parties;
-  /** Undefined unless sidecars take turns. */
+  /** The schedule of a crowded bucket. Set only while it is served in rounds. */
   #rounds: Rounds | undefined;
 
   constructor(bucket: BucketStatus, weightOf: PartySources['weightOf']) {
@@ -83,13 +79,11 @@ export class LeaseGranter {
     this.#parties = new Parties({ weightOf, recentUnitsOf: (id, atMs) => this.#recentUnitsOf(id, atMs) });
   }
 
-  /**
-   * Grants a lease: returns the units to add to the sidecar's share, which the caller must record. Returns 0 while
-   * calls wait for the bucket, the sidecar is disconnected, or its turn has not come.
-   */
+  /** Grants a lease: returns the units to add to the sidecar's share, which the caller must record. */
   grantLease(account: ShareAccount, nowMs: number): number {
     const { id } = account;
     const { free } = this.#bucket;
+    // A lease would take the units of waiting calls. A disconnected sidecar may hold its whole allowance already.
     if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
     if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
     const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
@@ -116,7 +110,7 @@ export class LeaseGranter {
     );
   }
 
-  /** How long the sidecar must wait for its turn; 0 for no wait. Schedules its next turn if it has none. */
+  /** How long the sidecar must wait for its round; 0 for no wait. Schedules its next round if it has none. */
   roundWaitMs(account: ShareAccount, nowMs: number): number {
     const { id, report, use } = account;
     const waitMs = this.#rounds?.waitMs(id, nowMs) ?? 0;
@@ -217,13 +211,11 @@ export class LeaseGranter {
     if (level > NEARLY_FULL * (level + room)) this.#rounds?.forget(id);
   }
 
-  /** Adds units to the recent use of the sidecar and of the bucket. */
   countUse(id: string, units: number, nowMs: number): void {
     this.#bucket.accounts.get(id)?.use.add(units, this.#limit, nowMs);
     this.#use.add(units, this.#limit, nowMs);
   }
 
-  /** Counts units that the sidecar has returned. */
   returned(id: string, units: number, nowMs: number): void {
     this.#rounds?.took(id, -units);
     if (units > 0) this.#recall.cameBack(nowMs);
@@ -236,7 +228,7 @@ export class LeaseGranter {
     this.#use.add(-account.use.units(this.#limit, nowMs), this.#limit, nowMs);
   }
 
-  /** Cancels all turns, because the limit has changed. */
+  /** Cancels all rounds, because the limit has changed. */
   endRounds(): void {
     this.#rounds = undefined;
   }
@@ -265,7 +257,7 @@ export class LeaseGranter {
     const refilledMs = nowMs - this.#bucket.of.emptyAtMs;
     const othersHold = isInRounds ? 0 : this.#bucket.leased - account.leased;
     const forOthers = unitsForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
-    // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
+    // In rounds, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
     return isInRounds
       ? Math.floor(forOthers * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst))
       : forOthers;
@@ -280,9 +272,7 @@ export class LeaseGranter {
     );
   }
 
-  /**
-   * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
-   */
+  /** Rounds begin when a crowded bucket is more than half empty, and end when nobody has waited for a while. */
   #beginOrEndRounds(nowMs: number): void {
     const { of, accounts, free } = this.#bucket;
     const isCrowded = of.isCrowded && accounts.size > FEW_SIDECARS && this.#limit.perMs > 0;

@@ -1,7 +1,7 @@
 // The owner's state for all buckets of one shared limit: the equal allowances, and what missing sidecars may have. A
 // sidecar is missing if an earlier owner knew it and it has not reported to this one.
-//
-// Equal allowances add up to a half. Once that much has been reported, no missing sidecar can have an allowance.
+// Invariant: equal allowances add up to a half at most. Once that much is reported, no missing sidecar has an
+// allowance.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
@@ -39,7 +39,6 @@ export type Beginning = {
 /** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
 type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
 
-/** Times are whole monotonic milliseconds. */
 export class LimitShares {
   /** The equal allowances. A budget has none. */
   readonly allowances = new AllowanceTable();
@@ -123,9 +122,7 @@ export class LimitShares {
     this.#reports.increase(1, 1_000, nowMs);
   }
 
-  /**
-   * Does the sidecar report an equal allowance of 0? Then it must get none by use: the next owner would not miss it.
-   */
+  /** Is the sidecar's equal allowance 0? Then it must get none by use: the next owner would not miss it. */
   lacksAllowance(id: string): boolean {
     return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
   }
@@ -135,9 +132,7 @@ export class LimitShares {
     return this.#members.get(id)?.isNewAmongOld === true;
   }
 
-  /**
-   * Applies the changed rule; undefined if it was removed. Sidecars may hold nothing of a rule that cannot be leased.
-   */
+  /** Applies the changed rule; undefined if it was removed. Sidecars may hold nothing of one that is not leasable. */
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
     this.#limit =
@@ -174,9 +169,7 @@ export class LimitShares {
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
-  /**
-   * Returns the sidecars to notify now of a changed allowance. If there are many, they get it with their next answer.
-   */
+  /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next answer. */
   takeChanged(): readonly string[] {
     if (!this.#isChanged || this.#members.size > FEW_SIDECARS) return [];
     this.#isChanged = false;
@@ -227,6 +220,7 @@ export class LimitShares {
   }
 
   #inherit({ part, silentMs }: EqualAllowanceReport, nowMs: number): void {
+    // A restarted sidecar reports its allowance again. Counted twice, it would hide a missing sidecar.
     const again = Math.min(part, this.#gone);
     this.#gone -= again;
     this.#inherited += part - again;

@@ -1,9 +1,9 @@
 // The timed leases of one bucket that sidecars of earlier versions still hold during an upgrade.
+// Invariant: a lease counts until another one replaces it, or until it has certainly expired.
 
 import { LEASE_MEMORY_MS } from '../protocol/clocks.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 
-/** Times are whole monotonic milliseconds. */
 export class OldLeases {
   readonly #leases = new Map<string, BucketPart & { readonly untilMs: number }>();
 
@@ -11,7 +11,6 @@ export class OldLeases {
     return this.#leases.size === 0;
   }
 
-  /** The sum of all leases. */
   get sum(): BucketPart {
     const sum = { milliPerS: 0, burst: 0 };
     for (const { milliPerS, burst } of this.#leases.values()) {
@@ -21,7 +20,6 @@ export class OldLeases {
     return sum;
   }
 
-  /** Counts the lease until the sidecar reports another one, or until it has certainly expired. */
   add(id: string, part: BucketPart, nowMs: number): void {
     this.#leases.set(id, { ...part, untilMs: nowMs + LEASE_MEMORY_MS });
   }

@@ -1,4 +1,6 @@
-// The owner's session with one sidecar: its open reserve requests, and the next reply to it.
+// The owner's session with one sidecar: its open reserve requests, and the next reply to it. Invariants:
+// - No lease is sent, and no end of a granted call is acknowledged, before its use is saved.
+// - The session is among the `PendingSessions` while it has anything to send.
 
 import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
@@ -6,12 +8,10 @@ import type { OwnerReply, ReserveReply } from '../protocol/reserve-messages.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
 import { ReserveRequests } from './reserve-requests.ts';
 
-/**
- * The sessions with a reply pending, now or after a save. This avoids scanning thousands of sessions for each report.
- */
+/** The sessions with a reply pending, now or after a save. It spares each report a scan of thousands. */
 export type PendingSessions = Set<OwnerSession>;
 
-/** Collects what goes into the next reply. Times are whole monotonic milliseconds. */
+/** Collects what goes into the next reply. */
 export class OwnerSession {
   readonly sidecar: string;
   /** The owner's number for this session. The sidecar adopts it and sends it in its reports. */
@@ -70,6 +70,7 @@ export class OwnerSession {
   /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
   end(id: number, spent: Chain | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
+    // A repeated end must not be acknowledged before the first one is saved.
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
     this.#pending.add(this);
   }

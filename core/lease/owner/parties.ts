@@ -1,5 +1,5 @@
-// Groups the sidecars of a bucket by the party whose calls they decide, for fairness. A sidecar's use counts as its
-// party's use, divided by the weight of its priority. So a party gains nothing by running more pods.
+// Groups the sidecars of a bucket by the party whose calls they decide, for fairness.
+// Invariant: a sidecar's use counts as its party's, divided by the weight of its priority. So more pods gain nothing.
 
 import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
@@ -8,10 +8,7 @@ import { agentPartyOf, partyOf } from '../../call/subject.ts';
 const SUM_MS = 20;
 /** A sidecar counts as busy unless it used this many standard deviations less than the busy ones of its party. */
 const CHANCE = 3;
-/**
- * With this exponent, 5 % less use than the top party counts as about half. Thresholds and turns are too coarse
- * otherwise.
- */
+/** With this, 5 % less use than the top party counts as about half. Else thresholds and rounds are too coarse. */
 const STEEPNESS = 12;
 /** Few sidecars wait less than this fraction of the usual time. */
 const FREQUENT = 0.25;
@@ -30,7 +27,7 @@ type Sums = { readonly weight: number; units: number; squares: number };
 
 type Member = { readonly first: Call; party: string; sums: Sums | undefined; isRequested: boolean };
 
-/** The parties of one bucket. Times are whole monotonic milliseconds. */
+/** The parties of one bucket. */
 export class Parties {
   readonly #sources: PartySources;
   readonly #members = new Map<string, Member>();
@@ -79,12 +76,12 @@ export class Parties {
     return this.#mostUnits * (own * this.#nearness(sums)) ** STEEPNESS;
   }
 
-  /** The factor by which this sidecar waits longer for its turn than others. */
+  /** The factor by which this sidecar waits longer for its round than others. */
   slownessOf(id: string, nowMs: number): number {
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return 1;
     const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
-    // Frequent turns lose more time to latency, so let a party that is behind catch up. If all parties did, turns would
+    // Frequent rounds lose more to latency, so let a party that is behind catch up. If all parties did, rounds would
     // save no reports.
     return slowness < FREQUENT ? slowness * this.#nearness(sums) ** STEEPNESS : slowness;
   }
@@ -94,7 +91,7 @@ export class Parties {
     return units / weight / this.#mostForWeight;
   }
 
-  /** Undefined if only the sidecar's own use counts. */
+  /** The sums of the sidecar's party; undefined if only its own use counts. */
   #sumsOf(id: string, nowMs: number): Sums | undefined {
     if (nowMs >= this.#summedMs + SUM_MS + this.#members.size / 4) this.#sum(nowMs);
     const sums = this.#isEven ? undefined : this.#members.get(id)?.sums;

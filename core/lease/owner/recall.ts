@@ -1,4 +1,5 @@
 // When the owner recalls the shares of a bucket for a call that lacks units, and how long that call waits.
+// Invariant: calls start at most one recall in PAUSE_MS. Each recall costs a message for every sidecar that it reaches.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 
@@ -9,7 +10,7 @@ export const SLOW_RECALL_MS = 1_000;
 /** The shortest time between two recalls. */
 const PAUSE_MS = 250;
 
-/** The recalls of one bucket. Times are whole monotonic milliseconds. */
+/** The recalls of one bucket. */
 export class Recall {
   #atMs = Number.NEGATIVE_INFINITY;
   #requestedBy = '';
@@ -29,7 +30,6 @@ export class Recall {
     return weight <= this.#upTo;
   }
 
-  /** Records that a sidecar has returned units. */
   cameBack(nowMs: number): void {
     this.#cameBackAtMs = nowMs;
   }

@@ -1,4 +1,4 @@
-// The recent use of a bucket: a sum that fades over four times the bucket's fill time.
+// The recent use of a bucket. Invariant: all sums of a limit fade alike, so their ratios are fractions of its use.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import { FadingSum } from './fading-sum.ts';
@@ -10,7 +10,7 @@ export function memoryMsOf({ fillMs }: SharedLimit): number {
   return MEMORY_FILLS * fillMs;
 }
 
-/** The use of one sidecar, or of all. Times are whole monotonic milliseconds. */
+/** The use of one sidecar, or of all. */
 export class RecentUse extends FadingSum {
   units(limit: SharedLimit, nowMs: number): number {
     return this.valueAt(memoryMsOf(limit), nowMs);

@@ -1,5 +1,6 @@
-// The reserve requests that an owner has granted. A grant is sent only after its use is saved. While it is in flight it
-// still takes room in the bucket, so that a delayed burst cannot add to a refilled one.
+// The reserve requests that an owner has granted. Invariants:
+// - A grant is sent only after its use is saved. If it is sent again, it keeps the age of its first reply.
+// - While it is in flight it still takes room in the bucket, so that a delayed burst cannot add to a refilled one.
 
 import { toAmount } from '../../call/cost.ts';
 import type { Chain } from '../../chain/chain.ts';
@@ -15,7 +16,7 @@ import type { ShardShares } from './shard-shares.ts';
 /** While a write of more records than this is running, the due use is not recomputed for each report. */
 const MANY_RECORDS = 1_024;
 
-/** The grants of one shard. Times are whole monotonic milliseconds. */
+/** The grants of one shard. */
 export class ReserveGrants {
   readonly #decider: Decider;
   readonly #shares: Pick<ShardShares, 'settled'>;
@@ -96,6 +97,7 @@ export class ReserveGrants {
     for (const open of this.#unsaved) {
       const { state } = open;
       if (state.kind !== 'granted') throw new Error('only what is granted waits to be saved');
+      // If the owner died now, the next one would grant these units again.
       if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };

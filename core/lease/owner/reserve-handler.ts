@@ -1,5 +1,6 @@
-// Grants or denies reserve requests at the owner. The decider makes the decisions. This file ensures that each request
-// is decided once, and not before the owner knows enough.
+// Grants or denies reserve requests at the owner. The decider makes the decisions. Invariants:
+// - A request gets one result, however often it arrives.
+// - No new call is granted before the owner has the sidecar's policies, and the grants of earlier owners have expired.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { Decider } from '../../decide/decider.ts';
@@ -21,10 +22,7 @@ import type { Takeover } from './takeover.ts';
 /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
 const APPLY_TIMEOUT_MS = 1_500;
 
-/**
- * The longest that a request waits for a new owner to learn what is left. A call waits as long for its allowance to
- * fill.
- */
+/** The longest wait for a new owner to learn what is left. A call waits as long for its allowance to fill. */
 const UNKNOWN_HOLD_MS = 15_000;
 /** The most requests that wait for that, and how often each is checked. There may be thousands of reports a second. */
 const MAX_UNKNOWN_HOLDS = 1_024;
@@ -40,7 +38,7 @@ export type ReserveHandlerContext = {
   readonly weightOf: Sidecars['weightOf'];
 };
 
-/** The reserve requests of all sidecars to one shard. Times are whole monotonic milliseconds. */
+/** The reserve requests of all sidecars to one shard. */
 export class ReserveHandler {
   readonly #decider: Decider;
   readonly #grants: ReserveGrants;
@@ -179,10 +177,13 @@ export class ReserveHandler {
   #canDecide(open: OpenRequest, nowMs: number): boolean {
     const { sidecar, request, state } = open;
     if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
+    // Under older policies, a new limit would not count the call.
     if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
     if (request.isRunning) return true;
+    // A grant of the earlier owner may still be used, and would add to this one.
     if (nowMs < this.#takeover.grantsFromMs) return false;
     if (this.#isOutdated(open)) return nowMs >= this.#appliedByMs;
+    // A missing sidecar may still run calls, whose slots would be granted twice.
     if (!this.#takeover.hasMissing) return true;
     return !this.#rules.some(
       (rule) => request.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs),
@@ -210,6 +211,7 @@ export class ReserveHandler {
       return;
     }
     if (this.#isOutdated(open)) {
+      // No limit would count this call, so a grant would bypass the limit that replaced the removed one.
       this.#deny(open, denyOwnerless([], open.request.callerHash), nowMs);
       return;
     }
@@ -221,7 +223,7 @@ export class ReserveHandler {
     } else this.#decided(open, decision, nowMs);
   }
 
-  /** Returns undefined if the request must wait: for recalled units, or for missing sidecars to report. */
+  /** The decision; undefined while the request waits for recalled units, or for missing sidecars to report. */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
     const { forOthers, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
@@ -252,10 +254,7 @@ export class ReserveHandler {
     this.#grants.add(open, final, nowMs);
   }
 
-  /**
-   * Undoes the decision on a held request whose limit was removed. It then waits for its sidecar to apply the new
-   * policies.
-   */
+  /** Undoes the decision on a held request whose limit was removed. It then waits for its sidecar's new policies. */
   #undo(open: OpenRequest, decision: Woken['decision'], nowMs: number): void {
     if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };

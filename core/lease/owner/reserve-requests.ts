@@ -1,6 +1,6 @@
-// The owner's record of one sidecar's reserve requests. Each is decided once and ended once, however often it arrives
-// (after RIFL: Lee et al., "Implementing Linearizability at Large Scale and Low Latency", SOSP 2015). Reports are
-// applied in order, so a request never arrives again after its end.
+// The owner's record of one sidecar's reserve requests (after RIFL: Lee et al., "Implementing Linearizability at Large
+// Scale and Low Latency", SOSP 2015). Invariant: each is decided once and ended once, however often it arrives. Reports
+// are applied in order, so a request never arrives again after its end.
 
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';

@@ -1,6 +1,7 @@
-// The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here.
-//
-// It passes reserve requests to `ReserveHandler`, and reports about shares to `ShardShares`.
+// The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here. It passes
+// reserve requests to `ReserveHandler`, and reports about shares to `ShardShares`. Invariants:
+// - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
+// - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
 
 import { Decider } from '../../decide/decider.ts';
 import type { BudgetAct, BudgetResult } from '../../extra/budget-act.ts';
@@ -35,9 +36,7 @@ const CHARGE_INTERVAL_MS = 1_000;
 /** Bounds for all shards of a replica together. docs/threat-model.md lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
-/**
- * All shared limits of one shard. Callers pass the time: whole monotonic milliseconds, and the wall clock for budgets.
- */
+/** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
@@ -96,7 +95,6 @@ export class ShardOwner {
     this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
   }
 
-  /** The active rules. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
   }
@@ -147,15 +145,14 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /**
-   * Applies a sidecar's report. If its epoch or session is wrong, the sidecar only gets a reply with the right ones.
-   */
+  /** Applies a sidecar's report. If its epoch or session is wrong, it only gets a reply with the right ones. */
   take(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
       session.adopt();
       return;
     }
+    // A duplicated or overtaken report could repeat a request that has ended.
     if (report.seq <= session.seq) return;
     session.seq = report.seq;
     session.revision = report.revision;
@@ -177,10 +174,7 @@ export class ShardOwner {
     this.#answer(nowMs);
   }
 
-  /**
-   * Records that the sidecar has never used this shard. Returns whether that changes anything; thousands report it at
-   * once.
-   */
+  /** Records that the sidecar has never used this shard. Returns whether that changes anything. */
   hasNothing(sidecar: string, nowMs: number): boolean {
     if (!this.#markReported(sidecar, nowMs)) return false;
     this.#decideAndReply(nowMs);
@@ -293,10 +287,7 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /**
-   * Call this after the write has failed. Requests that waited for it are denied and not charged, unless already
-   * running.
-   */
+  /** Call this after the write has failed. Requests that waited for it are denied and not charged, unless running. */
   useNotSaved(nowMs: number): void {
     this.#handler.useNotSaved(nowMs);
     this.#decideAndReply(nowMs);
@@ -344,15 +335,12 @@ export class ShardOwner {
     this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
-  /** Decides the waiting requests and queues the replies that are ready. */
   #decideAndReply(nowMs: number): void {
     this.#handler.decideWaiting(nowMs);
     this.#answer(nowMs);
   }
 
-  /**
-   * Marks the sidecar as no longer missing. If it was the last, releases what was set aside for them and returns true.
-   */
+  /** Marks the sidecar as no longer missing. If it was the last, releases what was set aside and returns true. */
   #markReported(sidecar: string, nowMs: number): boolean {
     this.#inherited.delete(sidecar);
     const isLast = this.#takeover.markReported(sidecar);

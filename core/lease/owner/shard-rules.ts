@@ -1,12 +1,12 @@
-// The rules that the owner of a shard enforces: all shared limits in the shard, regardless of their selectors. The
-// sidecar determines which of them apply to a call.
+// The rules that the owner of a shard enforces. The sidecar determines which of them apply to a call.
+// Invariant: they are all shared limits in the shard, whatever their selectors, with the ids that sidecars know.
 
 import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { type PriorityRule, priorityRulesOf } from '../../policy/priority.ts';
 import { shardOf } from '../protocol/shard.ts';
 
-/** The rules of one shard, with the ids that sidecars know them by. */
+/** The rules of one shard. */
 export function planShard(policies: readonly Policy[], shard: number, revision: number): PolicySet {
   const { byShard, priorityRules } = divide(policies);
   const own = byShard.get(shard) ?? [];

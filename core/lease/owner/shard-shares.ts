@@ -1,5 +1,7 @@
-// All shares of one shard at its owner. Routes reports to the accounts of each limit and bucket, and collects the
-// answers for each sidecar.
+// All shares of one shard at its owner. Routes reports to the accounts of limits and buckets. Invariants:
+// - A bucket with accounts is pinned, so its slot never goes to another key.
+// - A sidecar gets no answer about shares while one of its leases is not saved.
+// - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -34,9 +36,7 @@ const SWEEP_MS = 150;
 const CLOSE_MS = 2_000;
 /** Accounts take more memory than their bucket. Above this number, none are opened only to record a charge. */
 const MANY_BUCKETS = 4_096;
-/**
- * A new owner stops waiting for a missing sidecar after this time. The kubelet may need 90 s to deliver a new CA to it.
- */
+/** A new owner waits this long for a missing sidecar. The kubelet may need 90 s to deliver a new CA to it. */
 const MISSING_TIMEOUT_MS = 120_000;
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
@@ -89,7 +89,6 @@ type SidecarAccount = {
   overflowed: ShareAnswer[];
 };
 
-/** Times are whole monotonic milliseconds. */
 export class ShardShares {
   readonly #ownerBuckets: OwnerBuckets;
   readonly #takeover: Takeover;
@@ -141,7 +140,6 @@ export class ShardShares {
     );
   }
 
-  /** When `sweep` is due. */
   get nextSweepMs(): number {
     return this.#sweptMs + (this.#buckets.size === 0 ? CLOSE_MS : SWEEP_MS);
   }
@@ -292,9 +290,7 @@ export class ShardShares {
     return lost;
   }
 
-  /**
-   * Detects disconnected sidecars and closes unused accounts. `reported` is the number of sidecars that have reported.
-   */
+  /** Detects disconnected sidecars and closes unused accounts. `reported` counts the sidecars that have reported. */
   sweep(reported: number, nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const of of this.#limits?.values() ?? []) {
@@ -306,7 +302,7 @@ export class ShardShares {
     if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
   }
 
-  /** Undefined unless the sidecar holds units of this bucket, and it is a budget. */
+  /** What the sidecar holds of a budget; undefined for a rate, or if it holds nothing. */
   #heldOf(sidecar: string, shares: BucketShares): HeldShare | undefined {
     const [bucket, account] = [this.#budgetNames.get(shares), shares.accounts.get(sidecar)];
     if (bucket === undefined || account === undefined || account.leased === 0) return undefined;
@@ -355,6 +351,7 @@ export class ShardShares {
   ): void {
     const { of, bucket: number } = report;
     const known = buckets.get(number);
+    // The accounts may have been closed, and their slot given to another key.
     const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
     const bucket = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
     if (bucket === undefined) return;

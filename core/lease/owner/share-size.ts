@@ -1,4 +1,5 @@
 // Formulas for how much of a bucket sidecars hold, and how much a sidecar must leave for others.
+// Invariant: the leasable units, times SLACK, never exceed the burst.
 
 import { type ShareReport, SLACK, spentOf, UNREPORTED_FRACTION } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
@@ -49,9 +50,7 @@ export function toHourlyUse(report: ShareReport, nowMs: number): HourlyUse {
   return new HourlyUse({ hourly, used: spentOf(report) - report.refunded }, nowMs);
 }
 
-/**
- * The most leased units that all sidecars can hold in addition to what they refilled while disconnected for this long.
- */
+/** The most leased units that all sidecars can hold, beside what they refilled while disconnected for this long. */
 export function mostLeasedUnits(limit: SharedLimit, disconnectedMs: number): number {
   return Math.min(limit.burst - refilledIn(limit, disconnectedMs), SLACK * leasable(limit, limit.burst));
 }

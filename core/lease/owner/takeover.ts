@@ -1,5 +1,5 @@
-// What a new owner does not know yet: the last grants of earlier owners, and which of those calls still run. It learns
-// that from the reports of sidecars, or waits until the grants have expired.
+// What a new owner does not know yet: the last grants of earlier owners, and which of those calls still run.
+// Invariant: no new call is granted until those grants have expired. A rate whose use is unknown then starts empty.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
@@ -18,15 +18,13 @@ export type OwnerStart = {
   readonly isFirst: boolean;
   /** Use that earlier owners saved. */
   readonly saved: readonly UseRecord[];
-  /**
-   * All other use, from the previous owner. Buckets that are not listed are full. Undefined unless it ended gracefully.
-   */
+  /** All other use, if the previous owner ended gracefully. Buckets that are not listed are full. */
   readonly handedOver?: readonly UseRecord[] | undefined;
   /** Sidecars that may still run calls that an earlier owner granted. */
   readonly expected: ReadonlySet<string>;
   /** The owner may lease shares, because every replica supports them. */
   readonly supportsShares?: boolean;
-  /** Default: `by-use`. */
+  /** How shares of budgets are sized. Default: `by-use`. */
   readonly budgetShares?: BudgetShares | undefined;
   /** What sidecars held of budgets when an earlier owner last saved that. */
   readonly heldShares?: readonly HeldShare[];
@@ -40,9 +38,7 @@ const LEARNING_MS = atOwnerMs(10_000);
 /** After this time, the reservations of a disconnected sidecar have expired at every owner. */
 const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 
-/**
- * Tracks the missing sidecars: those that are expected and have not reported. Times are whole monotonic milliseconds.
- */
+/** Tracks the missing sidecars: those that are expected and have not reported. */
 export class Takeover {
   /** The use that the buckets start with. */
   readonly past: Past;
@@ -62,6 +58,7 @@ export class Takeover {
     const knowsAll = isFirst || handedOver !== undefined;
     this.grantsFromMs = isFirst ? nowMs : nowMs + GRANT_MEMORY_MS;
     this.knowsAllFromMs = knowsAll ? nowMs : this.grantsFromMs + SLOW_MS;
+    // Buckets refill only from the end of the wait. Otherwise the last old grant would add to that refill.
     this.past = { saved, handedOver, emptyAtMs: knowsAll ? undefined : this.grantsFromMs };
     this.#unclaimed = handedOver ?? [];
     this.startedAtMs = nowMs;
@@ -83,9 +80,7 @@ export class Takeover {
     return this.#missing.size > 0;
   }
 
-  /**
-   * Records that the sidecar has reported all it has from earlier owners. Returns whether it was the last one missing.
-   */
+  /** Records that the sidecar has reported all it has from earlier owners. True if it was the last one missing. */
   markReported(sidecar: string): boolean {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }

@@ -1,31 +1,30 @@
-// Makes sidecars take turns at a crowded bucket. See docs/adr/0028-turns.md.
-//
-// The owner sends each sidecar the time when the bucket will have refilled for it. Until then it requests nothing.
-// So the owner gets one or two reports a second from each sidecar, instead of one per call.
+// Serves the sidecars of a crowded bucket in rounds (docs/adr/0028-turns.md). The owner sends each sidecar the time
+// when the bucket will have refilled for it. So it gets one or two reports a second from each, not one per call.
+// Invariant: rounds only delay requests and leases, each wait by MOST_DENIED_MS at most. They add no units.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { leasable, MOST_DENIED_MS } from './share-size.ts';
 
-/** A sidecar that is this late loses its turn. */
+/** A sidecar that is this late loses its round. */
 const LATE_MS = 150;
-/** A report may take the turn this early. */
+/** A report may take the round this early. */
 const EARLY_MS = 50;
-/** One round of turns leases at most what refills in this time. */
+/** One round leases to all sidecars together at most what refills in this time. */
 const ROUND_MS = 1_000;
-/** Turn-taking ends this long after the last turn. */
+/** Rounds end this long after the last wait. */
 const OVER_MS = 2_000;
-/** A sidecar that got nothing waits as if it had got this fraction of a turn. */
+/** A sidecar that got nothing waits as if it had got this fraction of a round. */
 const LEAST_TAKEN = 0.25;
-/** Turns leave this fraction of the bucket, or of a round if that is less, because sidecars do not arrive evenly. */
+/** Rounds leave this fraction of the bucket, or of ROUND_MS of refill if less: sidecars do not arrive evenly. */
 const CUSHION = 0.25;
 /**
  * While the bucket is full, waits halve in about this time. While it is empty they double, up to their unscaled length.
- * A wait takes effect only a round later, so faster scaling would make sidecars arrive in waves.
+ * A wait takes effect only when it ends, so faster scaling would make sidecars arrive in waves.
  */
 const SCALING_MS = 1_100;
 const LEAST_SCALE = 0.01;
 
-/** A sidecar that has had its turn, and the current status of the bucket. */
+/** A sidecar that has had its round, and the current status of the bucket. */
 export type NextRound = {
   /** Units that the sidecar will want next. */
   readonly units: number;
@@ -38,23 +37,23 @@ export type NextRound = {
   readonly slowness: number;
 };
 
-/** Since a sidecar was last given a turn: the units that it got, and whether any of its calls lacked units. */
+/** Since a sidecar was last given a round: the units that it got, and whether any of its calls lacked units. */
 type Tally = { taken: number; hasLacked: boolean };
 
-/** Units that all sidecars together should hold while they take turns. */
+/** Units that all sidecars together should hold during rounds. */
 export function leasableInRounds(limit: SharedLimit): number {
   return Math.min(leasable(limit, limit.burst), refilledIn(limit, ROUND_MS));
 }
 
-/** The turns at one bucket. Times are whole monotonic milliseconds. */
+/** The rounds at one bucket. */
 export class Rounds {
   readonly #rounds = new Map<string, { readonly atMs: number; readonly units: number }>();
   readonly #tallies = new Map<string, Tally>();
-  /** The units of all scheduled turns. */
+  /** The units of all scheduled rounds. */
   #units = 0;
   #lastAtMs: number;
   #sweptMs: number;
-  /** Scales all waits, up to 1. Some waiting sidecars want less than their turn, and the bucket must not overflow. */
+  /** Scales all waits, up to 1. Some waiting sidecars want less than their round, and the bucket must not overflow. */
   #scale = 1;
 
   constructor(nowMs: number) {
@@ -67,7 +66,7 @@ export class Rounds {
     return nowMs >= this.#lastAtMs + OVER_MS;
   }
 
-  /** How long the sidecar must still wait; 0 if its turn has come or it has none. */
+  /** How long the sidecar must still wait; 0 if its round has come or it has none. */
   waitMs(id: string, nowMs: number): number {
     const waitMs = (this.#rounds.get(id)?.atMs ?? nowMs) - nowMs;
     return waitMs > EARLY_MS ? waitMs : 0;
@@ -85,7 +84,7 @@ export class Rounds {
   }
 
   /**
-   * Schedules the sidecar's next turn and returns the wait; 0 if it need not wait. The wait lasts until the bucket has
+   * Schedules the sidecar's next round and returns the wait; 0 if it need not wait. The wait lasts until the bucket has
    * refilled for all waiting sidecars, scaled by how much this one got. So all get the same units, whatever their calls
    * cost.
    */
@@ -107,20 +106,20 @@ export class Rounds {
     if (waitMs <= 0) return 0;
     this.#rounds.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;
-    // Otherwise one busy sidecar at a full bucket would wait a moment each time, and turns would never end.
+    // Otherwise one busy sidecar at a full bucket would wait a moment each time, and rounds would never end.
     if (waitMs <= EARLY_MS) return 0;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + waitMs);
     return waitMs;
   }
 
-  /** Cancels the turn of a sidecar that is gone or need not wait. */
+  /** Cancels the round of a sidecar that is gone or need not wait. */
   forget(id: string): void {
     this.#units -= this.#rounds.get(id)?.units ?? 0;
     this.#rounds.delete(id);
     this.#tallies.delete(id);
   }
 
-  /** Rescales the waits and drops missed turns. `fullness` is that of the bucket, from 0 to 1. */
+  /** Rescales the waits and drops missed rounds. `fullness` is that of the bucket, from 0 to 1. */
   #sweep(fullness: number, nowMs: number): void {
     const steps = Math.min(1, (nowMs - this.#sweptMs) / SCALING_MS);
     this.#scale = Math.max(LEAST_SCALE, Math.min(1, this.#scale * 2 ** (steps * (1 - 2 * fullness))));

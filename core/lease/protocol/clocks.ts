@@ -1,4 +1,5 @@
-// Timeouts of the protocol. A sidecar and an owner measure each of them with their own clocks.
+// Timeouts of the protocol. Times in core/lease/ are whole monotonic milliseconds, unless they say "wall".
+// Invariant: a sidecar and an owner measure each timeout with their own clocks, and it always ends later at the owner.
 
 /** A grant expires this long after the sidecar sent the newest report that the owner had received. */
 export const GRANT_MS = 1_000;
@@ -23,7 +24,7 @@ export const CLOCK_ERROR = 2e-3;
 
 /**
  * Converts a sidecar's timeout to the owner's. The sidecar measures from sending a report, and the owner from receiving
- * it, which is later. So the timeout always ends later at the owner.
+ * it, which is later.
  */
 export function atOwnerMs(ms: number): number {
   return Math.ceil(ms * (1 + CLOCK_ERROR)) + 50;

@@ -1,4 +1,5 @@
 // Timed leases, which sidecars of earlier versions still report during an upgrade.
+// Invariant: this version only counts them. It grants none.
 
 import type { SharedCall } from './shared-call.ts';
 
@@ -10,9 +11,7 @@ export type BucketPart = {
   readonly burst: number;
 };
 
-/**
- * A timed lease that an earlier owner granted. `rule` and `call` name the bucket. `floor` is the fallback allowance.
- */
+/** A timed lease of an earlier owner. `rule` and `call` name the bucket. `floor` is the fallback allowance. */
 export type HeldLease = {
   readonly rule: string;
   readonly call: SharedCall;

@@ -1,7 +1,6 @@
 // The messages between a sidecar and the owner of a shard, as plain data. Their wire format and the rules for sending
 // them are in `proto/flyball/v1/control_service.proto`.
-//
-// Messages may be lost, duplicated, delayed or reordered. All numbers below are non-negative integers.
+// Invariant: all numbers are non-negative integers. Messages may be lost, duplicated, delayed or reordered.
 
 import type { CallCost, Metering, OutputCap } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
@@ -20,7 +19,7 @@ export type ReserveRequest = {
   readonly rules: readonly string[];
   readonly call: SharedCall;
   readonly cost: CallCost;
-  /** Undefined if no rule sums an argument. */
+  /** The amounts of the arguments that rules sum, if any do. */
   readonly sums?: Sums | undefined;
   readonly metering: Metering;
   /** As in `DecideRequest`. */

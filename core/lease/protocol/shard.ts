@@ -1,4 +1,5 @@
-// Maps shared limits to shards, and shards to owners. All limits of one policy are in one shard.
+// Maps shared limits to shards, and shards to owners.
+// Invariant: all limits of one policy are in one shard, the same in every process and version.
 
 import { hashString } from '../../common/hash-string.ts';
 import { policyLabel } from '../../denial/denial.ts';

@@ -1,9 +1,7 @@
 // The messages about shares and fallback allowances. See docs/adr/0021-local-shares.md and verify/share.pml.
-//
 // A share is units that the owner has leased to one sidecar. A fallback allowance is the fraction of a rate that a
-// sidecar may use while its owner is unavailable. The field `part` always holds such an allowance.
-//
-// Amounts are totals since the share began, so lost, duplicated and late messages do no harm. Units are integers.
+// sidecar may use while its owner is unavailable. The field `part` always holds an allowance. Units are integers.
+// Invariant: amounts are totals since the share began, so lost, duplicated and late messages do no harm.
 
 import type { HeldLease } from './old-lease-messages.ts';
 
@@ -46,9 +44,7 @@ export type AllowanceAnswer = {
   readonly isCalm: boolean;
 };
 
-/**
- * A report of the equal allowance. It applies to every bucket of a rate, even those that the sidecar has never used.
- */
+/** A report of the equal allowance. It applies to every bucket of a rate, used or not. */
 export type EqualAllowanceReport = AllowanceReport & {
   readonly rule: string;
   /** `silentMs` of the last answer, plus the time since then. */
@@ -111,7 +107,7 @@ export type ShareAnswer = AllowanceAnswer & {
   /** For `denyMs`, the sidecar denies calls of at least this many units by itself. 0 for none. */
   readonly deniedUnits: number;
   readonly denyMs: number;
-  /** The wait for the sidecar's next turn at a crowded bucket. Until then it decides from its share. 0 for no wait. */
+  /** The wait for the sidecar's next round at a crowded bucket. Until then it decides from its share. 0 for no wait. */
   readonly turnMs: number;
 };
 

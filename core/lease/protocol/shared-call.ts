@@ -1,8 +1,8 @@
-// The fields of a call that a sidecar sends to an owner.
+// The fields of a call that a sidecar sends to an owner. Invariant: prompts, arguments and paths are never among them.
 
 import type { Call } from '../../call/call.ts';
 
-/** The fields that bucket keys are made of. Never prompts or arguments. */
+/** The fields that bucket keys are made of. */
 export type SharedCall = Pick<
   Call,
   | 'tenant'
@@ -18,7 +18,6 @@ export type SharedCall = Pick<
   | 'podSession'
 >;
 
-/** Keeps the fields that bucket keys are made of. Arguments and paths stay in the sidecar. */
 export function toSharedCall({
   kind,
   toolNames,

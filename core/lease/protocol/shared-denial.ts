@@ -1,4 +1,4 @@
-// Converts a denial to and from the form that an owner sends. That form names limits only by their rule ids.
+// Converts a denial to and from the form that an owner sends. Invariant: that form names limits only by their rule ids.
 
 import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';

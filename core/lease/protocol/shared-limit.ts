@@ -1,4 +1,4 @@
-// Which limits can be leased to sidecars as shares, and the numbers that both sides derive from such a limit.
+// Which limits can be leased as shares. Invariant: owner and sidecar derive the same numbers, from the rule alone.
 
 import { SLOW_MS } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';

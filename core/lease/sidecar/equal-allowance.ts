@@ -1,5 +1,6 @@
-// A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that the sidecar has never
-// used.
+// A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that it has never used.
+// Invariant: after a disconnection, no answer is acknowledged until the owner knows what was spent without it. So the
+// owner keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
@@ -11,9 +12,7 @@ import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import { FallbackAllowance, IDLE_MS, type SavedAllowance } from './fallback-allowance.ts';
 import { spentAhead } from './kept-share.ts';
 
-/**
- * A reduction this large is acknowledged at once, because others wait for it. One more sidecar among dozens causes one.
- */
+/** A reduction this large is acknowledged at once: others wait for it. One more sidecar among dozens causes one. */
 const SHRUNK = 0.0005;
 
 /** The state of an equal allowance that persists across restarts. */
@@ -23,20 +22,15 @@ export type SavedEqualAllowance = SavedAllowance & {
   readonly spent: number;
 };
 
-/** For a budget the allowance stays 0 and is not reported. Times are whole monotonic milliseconds. */
+/** For a budget the allowance stays 0 and is not reported. */
 export class EqualAllowance {
   readonly held: FallbackAllowance;
   rule: LimitRule;
   limit: SharedLimit;
   /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * This process has had an answer. Before that it may not go into debt, because an earlier process may have done so.
-   */
+  /** This process has had an answer. Before that it may not go into debt: an earlier process may have done so. */
   isAnswered = false;
-  /**
-   * Answers are not acknowledged until the owner knows what was spent without it. So it keeps the allowance set aside.
-   */
   #isSettling = false;
   #outageSinceMs: number;
   /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
@@ -55,7 +49,6 @@ export class EqualAllowance {
     return this.#isSettling;
   }
 
-  /** Applies the rule's new numbers. */
   reshape(rule: LimitRule): void {
     this.rule = rule;
     this.limit = toSharedLimit(rule);

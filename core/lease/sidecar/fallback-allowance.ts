@@ -1,5 +1,6 @@
 // A sidecar's fallback allowance: the fraction of a rate that it may use while the owner is unavailable. This file
 // tracks the owner's last answer, when it expires and when to renew it. `Share` spends the allowance.
+// Invariant: only a newer answer of the current session is applied. An answer that expires ends its session.
 
 import type { AllowanceAnswer } from '../protocol/share-messages.ts';
 
@@ -20,7 +21,6 @@ export type SavedAllowance = {
   readonly isCalm: boolean;
 };
 
-/** Times are whole monotonic milliseconds. */
 export class FallbackAllowance {
   session: number;
   /** The number of the last answer applied in this session; 0 for none. */
@@ -70,6 +70,7 @@ export class FallbackAllowance {
   /** Applies an answer. Returns false if it is stale. */
   take(answer: AllowanceAnswer, nowMs: number): boolean {
     this.expire(nowMs);
+    // A late answer of an ended session would add its lease to what the allowance has refilled since.
     if (answer.session !== this.session || answer.number <= this.acked) return false;
     // The owner relies on the previous answer until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.goodUntilMs > Number.NEGATIVE_INFINITY;
@@ -88,9 +89,7 @@ export class FallbackAllowance {
     this.#isUrgent = true;
   }
 
-  /**
-   * Must the allowance be reported now? With `isSending`, a report is being sent anyway and includes what is due soon.
-   */
+  /** Must the allowance be reported now? With `isSending`, a report is sent anyway and includes what is due soon. */
   isDue(isSending: boolean, nowMs: number): boolean {
     if (this.#isUrgent) return true;
     const sinceMs = nowMs - this.reportedMs;

@@ -1,5 +1,5 @@
-// The state of a share that persists across restarts. It is written ahead, and never shows more than the sidecar has.
-// It shows somewhat less, so that most calls and answers need no write.
+// The state of a share that persists across restarts. Invariant: it is written ahead, and never shows more than the
+// sidecar has. It shows somewhat less, so that most calls and answers need no write.
 
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { keyOf } from '../../key/key.ts';

@@ -1,5 +1,6 @@
 // Paces a sidecar's reports to one owner. If the owner answers late, the sidecar reports less often. A grant is valid
 // for only a second, so an owner with a long backlog of reports would allow nothing at all.
+// Invariant: no pause is longer than MOST_PAUSE_MS, which is less than a grant is valid.
 
 /**
  * A share report is always answered. The next report waits for that answer, at most this long, and batches what has
@@ -13,7 +14,6 @@ const MOST_PAUSE_MS = 900;
 /** The most unanswered reports that are tracked. */
 const MAX_SENT = 16;
 
-/** Times are whole monotonic milliseconds. */
 export class ReportPace {
   /** Reports that have no answer yet, oldest first. */
   #sent: { readonly seq: number; readonly atMs: number }[] = [];

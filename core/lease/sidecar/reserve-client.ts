@@ -1,5 +1,6 @@
-// The sidecar's side of reserve requests to one shard. Each request and its end take effect once, even if messages are
-// lost or the owner changes. A grant is used soon or not at all.
+// The sidecar's side of reserve requests to one shard. Invariants:
+// - Each request and its end take effect once, even if messages are lost or the owner changes.
+// - A grant is used within GRANT_MS after the report that it answers was sent, or not at all.
 
 import { type CallCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
@@ -71,7 +72,7 @@ type OpenEnd = {
 /** Not sent yet, or to be sent again at once. */
 const DUE = Number.NEGATIVE_INFINITY;
 
-/** The reserve requests of one sidecar to one shard. Callers pass the time, in whole monotonic milliseconds. */
+/** The reserve requests of one sidecar to one shard. */
 export class ReserveClient {
   readonly #shard: number;
   readonly #shares: ShareHolder | undefined;
@@ -123,6 +124,7 @@ export class ReserveClient {
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
+    // The new owner does not know the call yet. It would drop the end, and with it the use beyond the reservation.
     if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
       return;
@@ -152,6 +154,7 @@ export class ReserveClient {
    */
   take(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
+    // An earlier owner must not be obeyed: the new one may have granted the same units.
     if (isOlder) return [];
     this.#pace.answered(reply.inReplyTo, nowMs);
     this.#shares?.setOwnerLeases(reply.spreads, nowMs);
@@ -285,6 +288,7 @@ export class ReserveClient {
       return request.isRunning ? undefined : { ...answer, id };
     }
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
+    // The owner may have given the room of this grant to others. Using it could exceed the burst.
     if (!isGood && !request.isRunning) {
       this.end(id, createCostVector());
       this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);

@@ -1,5 +1,6 @@
-// A sidecar's shares and allowances in one shard. Opens and closes shares, builds their reports, and saves them for the
-// next start.
+// A sidecar's shares and allowances in one shard. Opens and closes shares, reports them and saves them. Invariants:
+// - One report has room for all open shares, apart from `#extra`. So a new owner learns of all of them at once.
+// - What a report gives up leaves the saved state before the report is sent. Otherwise a restart would spend it again.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -43,7 +44,6 @@ export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
 /** A call, and its bucket under a rule. */
 type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call };
 
-/** Callers pass the time, in whole monotonic milliseconds. */
 export class ShareHolder {
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
@@ -202,9 +202,7 @@ export class ShareHolder {
     this.#checkDue(nowMs);
   }
 
-  /**
-   * Call this on a new stream. No units are returned until the owner replies, because a new owner would not count them.
-   */
+  /** Call this on a new stream. No units are returned until the owner replies: a new one would not count them. */
   doubt(): void {
     this.#isInDoubt = true;
   }
@@ -215,9 +213,7 @@ export class ShareHolder {
     for (const share of this.#shares.values()) share.adopt();
   }
 
-  /**
-   * Records whether the owner leases shares. If not, it grants the whole limit to requests, so all shares are dropped.
-   */
+  /** Records whether the owner leases shares. If not, it grants the whole limit to requests, so shares are dropped. */
   setOwnerLeases(supportsShares: boolean, nowMs: number): void {
     this.#isInDoubt = false;
     if (this.#isOn && !supportsShares) {

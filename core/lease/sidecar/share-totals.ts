@@ -1,4 +1,5 @@
 // The running totals of one share, and how much of them the owner has acknowledged.
+// Invariant: a refund is reported as no younger than its call, until the owner has acknowledged it.
 
 import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
@@ -7,7 +8,7 @@ const MAX_SENT = 16;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Amounts are as in ShareReport. `level` is what the share holds now. Times are whole monotonic milliseconds. */
+/** Amounts are as in ShareReport. `level` is what the share holds now. */
 export class ShareTotals {
   leased = 0;
   returned = 0;

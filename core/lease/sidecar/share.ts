@@ -1,7 +1,8 @@
 // A sidecar's share of one bucket. The units are in the sidecar's own bucket, so the engine charges them atomically
-// with the call's other limits.
-//
-// While the owner is unavailable, that bucket refills at the fallback allowance: see `#fallBackIfExpired`.
+// with the call's other limits. Invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
+// - The bucket refills only at the fallback allowance, and only after the owner's answers have expired.
+// - Until then, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
+// - The saved state is lowered before a call spends units that it shows.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
@@ -24,10 +25,7 @@ import { SidecarRound } from './sidecar-turn.ts';
 const REPORT_MS = 1_000;
 /** How often a top-up is requested for a share that is more than half spent. */
 const TOP_UP_MS = 200;
-/**
- * An allowance starts empty. Under a lightly used limit, calls wait this long for it to fill, as they would for the
- * owner.
- */
+/** An allowance starts empty. Under a lightly used limit, calls wait this long for it, as they would for the owner. */
 const FILLING_MS = 15_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -64,7 +62,6 @@ type Fallback = {
   readonly level: number;
 };
 
-/** Times are whole monotonic milliseconds. */
 export class Share {
   readonly name: ShareName;
   readonly equal: EqualAllowance;
@@ -82,10 +79,7 @@ export class Share {
   #typical = 0;
   #largest = 0;
   #hasOwed = false;
-  /**
-   * Units of calls that did not fit. Up to this many are returned with their requests, so that the owner can grant
-   * them.
-   */
+  /** Units of calls that did not fit. Up to this many are returned with their requests, for the owner to grant. */
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
@@ -220,6 +214,7 @@ export class Share {
     if (this.equal.limit.isBudget) return;
     const refilled = Math.floor(Math.min(burst, allowance * this.equal.limit.perMs * (nowMs - sinceMs)));
     this.#totals.refilled += refilled;
+    // Under `Open` the bucket held the whole limit. Keeping that would exceed the limit after the outage too.
     if (this.equal.limit.failureMode === 'Open')
       this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
     this.#setBucket(0, this.equal.limit.burst, nowMs);
@@ -282,10 +277,7 @@ export class Share {
     this.#expect();
   }
 
-  /**
-   * Under `Open`, enforces the whole limit locally while the owner is unavailable. A bucket without a share already
-   * does.
-   */
+  /** Under `Open`, enforces the whole limit locally without an owner. A bucket without a share already does. */
   takeOver(nowMs: number): void {
     if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
@@ -367,7 +359,7 @@ export class Share {
     return false;
   }
 
-  /** Bounds how much of a budget is spent before the owner acknowledges it. */
+  /** Bounds the unacknowledged use of a budget. If this sidecar dies, the owner leases the rest to others. */
   #maySpend(units: number, level: number): boolean {
     if (!this.equal.limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.#totals.largestKnown;
@@ -377,9 +369,7 @@ export class Share {
     );
   }
 
-  /**
-   * When the allowance of a lightly used limit will have refilled `units`. NEVER unless that is soon after it starts.
-   */
+  /** When the allowance of a lightly used limit will have refilled `units`. NEVER unless soon after it starts. */
   #fillsAtMs(units: number, nowMs: number): number {
     const perMs = this.#allowance * this.equal.limit.perMs;
     const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.levelAt(nowMs)) / perMs;

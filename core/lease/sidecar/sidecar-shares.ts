@@ -1,5 +1,5 @@
-// All shares of this sidecar. The decider uses them to check whether a call is decided locally or reserved at the
-// owner.
+// All shares of this sidecar. The decider uses them to check whether a call is decided locally or at the owner.
+// Invariant: a bucket has at most one share, and is pinned for as long as it has one.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
@@ -8,7 +8,7 @@ import { shardOf } from '../protocol/shard.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 
-/** The shares of all shards. Times are whole monotonic milliseconds. */
+/** The shares of all shards. */
 export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables;
   readonly #holders = new Map<number, ShareHolder>();

@@ -1,19 +1,20 @@
-// A sidecar's next turn at a crowded bucket. The owner's side is core/lease/owner/turns.ts.
+// A sidecar's next round at a crowded bucket. The owner's side is core/lease/owner/turns.ts.
+// Invariant: while the sidecar waits for its round, at most one call of this share is reserved at the owner.
 
 import type { ShareAnswer } from '../protocol/share-messages.ts';
 
-/** After the sidecar takes its turn, other calls wait at most this long for the answer. */
+/** After the sidecar takes its round, other calls wait at most this long for the answer. */
 const ANSWER_MS = 2_000;
 
-/** The turn of one share. Times are whole monotonic milliseconds. */
+/** The round of one share. */
 export class SidecarRound {
   /** Undefined while the sidecar may send requests at any time. */
   #atMs: number | undefined;
-  /** The units that a turn brings. */
+  /** The units that a round brings. */
   #share = 0;
   #hasReservedAhead = false;
 
-  /** Must the sidecar still wait for its turn? */
+  /** Must the sidecar still wait for its round? */
   isAhead(nowMs: number): boolean {
     return this.#atMs !== undefined && nowMs < this.#atMs;
   }
@@ -29,14 +30,14 @@ export class SidecarRound {
     this.#atMs = undefined;
   }
 
-  /** Call this when the share is reported. If the turn has come, that report uses it. */
+  /** Call this when the share is reported. If the round has come, that report uses it. */
   take(nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + ANSWER_MS;
     this.#hasReservedAhead = false;
   }
 
-  /** May a call be reserved before the turn? Once per turn, if the call is larger than what a turn brings. */
+  /** May a call be reserved before the round? Once per round, if the call is larger than what a round brings. */
   reservesAhead(units: number): boolean {
     if (this.#hasReservedAhead || this.#share === 0 || units <= this.#share) return false;
     this.#hasReservedAhead = true;
