@@ -1,13 +1,14 @@
 // Usage totals that are also kept for each verified user, so that a member sees its own usage and nobody else's.
 
 import type { Call } from '../../core/call/call.ts';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { type UsageRow, UsageTotals } from '../../sidecar/records/usage-totals.ts';
 
 /** Beyond this, the totals of the user who has not called for the longest time are dropped. */
 const MAX_USERS = 1_000;
 
 export class MemberTotals extends UsageTotals {
-  readonly #byUser = new Map<string, UsageTotals>();
+  readonly #byUser = new BoundedMap<string, UsageTotals>(MAX_USERS);
 
   override decided(...event: Parameters<UsageTotals['decided']>): void {
     super.decided(...event);
@@ -31,10 +32,7 @@ export class MemberTotals extends UsageTotals {
   #totalsOf({ user, userVerified }: Call): UsageTotals | undefined {
     if (!userVerified) return undefined;
     const totals = this.#byUser.get(user) ?? new UsageTotals();
-    this.#byUser.delete(user);
-    const [oldest = ''] = this.#byUser.keys();
-    if (this.#byUser.size >= MAX_USERS) this.#byUser.delete(oldest);
-    this.#byUser.set(user, totals);
+    this.#byUser.setNewest(user, totals);
     return totals;
   }
 }

@@ -1,6 +1,7 @@
 // Learns how long tools run, to decide how much time a call reserves before it starts.
 
 import type { ToolTime } from '../call/cost.ts';
+import { BoundedMap } from '../common/bounded-map.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
 /** The most tools that are kept. The tool whose last call ended longest ago is evicted. */
@@ -20,7 +21,7 @@ type History = { readonly sketch: QuantileSketch; calls: number; time: ToolTime 
 /** Learns in constant time and bounded memory (under 1 MB). Only calls that ran use memory. */
 export class ToolTimes {
   /** By tool, the one that ended longest ago first. */
-  readonly #tools = new Map<string, History>();
+  readonly #tools = new BoundedMap<string, History>(MOST_TOOLS);
 
   /** The time that a call of this tool reserves. The same object until another call of the tool has ended. */
   expect(tool: string): ToolTime {
@@ -37,16 +38,7 @@ export class ToolTimes {
     history.sketch.add(ranMs, 1);
     history.calls += 1;
     if (history.calls >= WARM_CALLS) history.time = timeOf(history.sketch);
-    this.#tools.delete(tool);
-    this.#tools.set(tool, history);
-    if (this.#tools.size > MOST_TOOLS) this.#forgetOldest();
-  }
-
-  #forgetOldest(): void {
-    for (const oldest of this.#tools.keys()) {
-      this.#tools.delete(oldest);
-      return;
-    }
+    this.#tools.setNewest(tool, history);
   }
 }
 

@@ -1,5 +1,6 @@
 // Predicts when a budget will be used up at its recent rate of spending.
 
+import { BoundedMap } from '../common/bounded-map.ts';
 import type { Period } from '../common/calendar.ts';
 
 /** The shortest time from which a trend is derived. */
@@ -12,7 +13,9 @@ type Sample = { readonly atMs: number; readonly used: number };
 
 /** Keeps one usage sample a minute for each key. The start of a period is a sample too, with usage 0. */
 export class UseTrend {
-  readonly #samples = new Map<string, { readonly startMs: number; readonly samples: Sample[] }>();
+  readonly #samples = new BoundedMap<string, { readonly startMs: number; readonly samples: Sample[] }>(
+    MAX_KEYS,
+  );
 
   /**
    * Extrapolates from the newest sample that is 15 minutes old. Undefined without one, or if the budget is used up or
@@ -33,9 +36,7 @@ export class UseTrend {
     const known = this.#samples.get(id);
     const first = Number.isFinite(startMs) ? [{ atMs: startMs, used: 0 }] : [];
     const kept = known?.startMs === startMs ? known : { startMs, samples: first };
-    this.#samples.delete(id);
-    this.#samples.set(id, kept);
-    if (this.#samples.size > MAX_KEYS) this.#samples.delete(this.#samples.keys().next().value ?? '');
+    this.#samples.setNewest(id, kept);
     return kept.samples;
   }
 }

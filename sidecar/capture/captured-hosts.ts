@@ -3,6 +3,7 @@
 // Invariant: every upstream of a captured host sends to the origin that the client named, and to no other.
 
 import { isIP } from 'node:net';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
@@ -106,7 +107,7 @@ export class CapturedHosts {
   readonly #sources: HostSources;
   /** By `SCHEME//HOST:PORT`. A host that only the user has named has no row. */
   readonly #rows = new Map<string, ModelHosts | undefined>();
-  readonly #hosts = new Map<string, CapturedHost>();
+  readonly #hosts = new BoundedMap<string, CapturedHost>(MAX_HOSTS);
 
   constructor(sources: HostSources) {
     this.#sources = sources;
@@ -137,8 +138,7 @@ export class CapturedHosts {
     if (!keys.some((key) => this.#rows.has(key))) return undefined;
     const [row] = keys.flatMap((key) => this.#rows.get(key) ?? []);
     const host = new CapturedHost(url, row, this.#sources);
-    // The connections of a dropped host close when they are idle.
-    if (this.#hosts.size >= MAX_HOSTS) this.#hosts.delete(this.#hosts.keys().next().value ?? '');
+    // The connections of an evicted host close when they are idle.
     this.#hosts.set(given, host);
     return host;
   }

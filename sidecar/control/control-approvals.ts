@@ -2,6 +2,7 @@
 
 import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../core/approval/approval-list.ts';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';
@@ -18,7 +19,7 @@ export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
-  readonly #unanswered = new Map<string, string>();
+  readonly #unanswered = new BoundedMap<string, string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. A failure moves it to the next one. */
   #choice = Math.floor(Math.random() * 1_000);
@@ -33,8 +34,7 @@ export class ControlApprovals implements ApprovalService {
     const subject = subjectOf(question);
     const earlier = this.#unanswered.get(subject) ?? claim;
     if (earlier !== claim) await this.giveBack(question.namespace, earlier);
-    const [oldest = ''] = this.#unanswered.set(subject, claim).keys();
-    if (this.#unanswered.size > 2 * MAX_OPEN) this.#unanswered.delete(oldest);
+    this.#unanswered.set(subject, claim);
     const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
     if (kind === undefined) throw new Problem('UNAVAILABLE', 'the verdict of the replica is not known here');

@@ -2,6 +2,7 @@
 // one that the user has named.
 
 import type { Socket } from 'node:net';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 import { denial } from '../call/denials.ts';
@@ -145,7 +146,7 @@ export type HostSources = {
 
 export class HostTable {
   readonly #sources: HostSources;
-  readonly #hosts = new Map<string, ProxiedHost>();
+  readonly #hosts = new BoundedMap<string, ProxiedHost>(MAX_HOSTS);
 
   constructor(sources: HostSources) {
     this.#sources = sources;
@@ -154,9 +155,7 @@ export class HostTable {
   hostOf(destination: ProxyDestination): ProxiedHost {
     const { origin } = destination.url;
     const host = this.#hosts.get(origin) ?? new ProxiedHost(destination, this.#sources);
-    this.#hosts.delete(origin);
-    this.#hosts.set(origin, host);
-    if (this.#hosts.size > MAX_HOSTS) this.#hosts.delete(this.#hosts.keys().next().value ?? '');
+    this.#hosts.setNewest(origin, host);
     return host;
   }
 

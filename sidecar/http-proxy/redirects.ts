@@ -3,6 +3,7 @@
 // location.
 
 import { createHmac, randomBytes } from 'node:crypto';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Endpoint } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
@@ -35,7 +36,7 @@ export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
 
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
-  readonly #targets = new Map<string, RedirectTarget>();
+  readonly #targets = new BoundedMap<string, RedirectTarget>(MAX_REDIRECTS);
   readonly #warned = new Set<string>();
   /** Made for the first redirect, so that a sidecar starts without node:crypto. */
   #secret: Buffer | undefined;
@@ -78,9 +79,7 @@ export class Redirects {
     // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
     // cannot distinguish them, and counts as the latest.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
-    this.#targets.delete(path);
-    if (this.#targets.size >= MAX_REDIRECTS) this.#targets.delete(this.#targets.keys().next().value ?? '');
-    this.#targets.set(path, { ...rewritten, followed: sent && toFollowed(sent) });
+    this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
     return path;
   }
 }

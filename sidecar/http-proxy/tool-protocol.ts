@@ -5,6 +5,7 @@
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../core/call/cost.ts';
 import type { Chain } from '../../core/chain/chain.ts';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Steps } from '../../runtime/slices.ts';
@@ -160,7 +161,7 @@ const MAX_CONFIRMED = 64;
  */
 export class ToolEndpoints {
   /** By `paths`, which the copies of an upstream share. */
-  readonly #confirmed = new WeakMap<Upstream['paths'], Set<string>>();
+  readonly #confirmed = new WeakMap<Upstream['paths'], BoundedMap<string, true>>();
 
   /** Without `endpoint`: whether the upstream has any. */
   has({ paths }: Upstream, endpoint?: string): boolean {
@@ -170,9 +171,7 @@ export class ToolEndpoints {
 
   /** Records that the server has shown that it speaks the protocol at this endpoint. */
   confirm({ paths }: Upstream, endpoint: string): void {
-    const confirmed = this.#confirmed.get(paths) ?? new Set<string>();
-    const [oldest = ''] = confirmed.add(endpoint);
-    if (confirmed.size > MAX_CONFIRMED) confirmed.delete(oldest);
-    this.#confirmed.set(paths, confirmed);
+    const confirmed = this.#confirmed.get(paths) ?? new BoundedMap<string, true>(MAX_CONFIRMED);
+    this.#confirmed.set(paths, confirmed.set(endpoint, true));
   }
 }

@@ -4,6 +4,7 @@
 import { hash } from 'node:crypto';
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { CLEAN_ID } from '../../core/call/call.ts';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
@@ -63,7 +64,9 @@ class VerifiedTokens implements UserTokens {
   readonly #options: JWTVerifyOptions;
   readonly #clock: Clock;
   /** By digest, so that no token stays in memory. */
-  readonly #known = new Map<string, { readonly user: string; readonly endsMs: number }>();
+  readonly #known = new BoundedMap<string, { readonly user: string; readonly endsMs: number }>(
+    MAX_REMEMBERED,
+  );
 
   constructor(
     { userTokenHeader, userClaim, userIssuer, userAudience }: TokenSettings,
@@ -105,16 +108,8 @@ class VerifiedTokens implements UserTokens {
     if (user === undefined)
       return rejected(`must have in its claim ${this.#claim} a text of 1 to 256 characters.`);
     const { exp = 0 } = result.payload;
-    this.#remember(digest, { user, endsMs: exp * 1_000 + CLOCK_SKEW_MS });
+    this.#known.set(digest, { user, endsMs: exp * 1_000 + CLOCK_SKEW_MS });
     return { kind: 'verified', user };
-  }
-
-  #remember(digest: string, known: { readonly user: string; readonly endsMs: number }): void {
-    if (this.#known.size >= MAX_REMEMBERED) {
-      const [oldest = ''] = this.#known.keys();
-      this.#known.delete(oldest);
-    }
-    this.#known.set(digest, known);
   }
 
   /** Uses only fixed texts, because an error's message may quote the token. */

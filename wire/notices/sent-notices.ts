@@ -1,5 +1,7 @@
 // Records which notices any process has sent: the interface, and an in-memory implementation for a single process.
 
+import { BoundedMap } from '../../core/common/bounded-map.ts';
+
 /** `claimed`: the caller must send the notice. `busy`: another process is sending it. */
 export type NoticeClaim = 'claimed' | 'busy' | 'sent';
 
@@ -17,16 +19,14 @@ export interface SentNotices {
 }
 
 export class SentInMemory implements SentNotices {
-  readonly #keys = new Set<string>();
+  readonly #keys = new BoundedMap<string, true>(MAX_SENT);
 
   claim(key: string): Promise<NoticeClaim> {
     return Promise.resolve(this.#keys.has(key) ? 'sent' : 'claimed');
   }
 
   settle(key: string, isSent: boolean): Promise<void> {
-    if (isSent) this.#keys.add(key);
-    const [oldest = ''] = this.#keys;
-    if (this.#keys.size > MAX_SENT) this.#keys.delete(oldest);
+    if (isSent) this.#keys.set(key, true);
     return Promise.resolve();
   }
 }

@@ -1,6 +1,7 @@
 // Resolves tokens to users by TokenReview. Any client of the page can send tokens, so failed reviews are rate-limited.
 
 import { hash } from 'node:crypto';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
@@ -26,7 +27,7 @@ export class TokenUsers {
    * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
    * out.
    */
-  readonly #good = new Set<string>();
+  readonly #good = new BoundedMap<string, true>(MAX_REMEMBERED);
   /** The time at which the rate limit has fully refilled. */
   #paidMs = Number.NEGATIVE_INFINITY;
 
@@ -58,8 +59,7 @@ export class TokenUsers {
       this.#good.delete(digest);
       if (user === undefined) return undefined;
       this.#paidMs -= priceMs;
-      const [oldest = ''] = this.#good.add(digest);
-      if (this.#good.size > MAX_REMEMBERED) this.#good.delete(oldest);
+      this.#good.set(digest, true);
       return user;
     });
   }

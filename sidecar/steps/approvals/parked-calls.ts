@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../../core/approval/approval-list.ts';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { type ApprovalService, subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 
@@ -28,7 +29,7 @@ export class ParkedCalls {
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
   /** The newest request ids for which `opened` was called. */
-  readonly #announcedIds = new Set<string>();
+  readonly #announcedIds = new BoundedMap<string, true>(2 * MAX_OPEN);
   /** Lookups wait for this, so that a retried call finds the approval that was returned for it. */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
@@ -104,10 +105,8 @@ export class ParkedCalls {
   }
 
   #announce(question: Question, id: string): void {
-    const announced = this.#announcedIds;
-    if (announced.has(id)) return;
-    const [oldest] = announced.add(id);
-    if (oldest !== undefined && announced.size > 2 * MAX_OPEN) announced.delete(oldest);
+    if (this.#announcedIds.has(id)) return;
+    this.#announcedIds.set(id, true);
     this.#opened(question, id);
   }
 }

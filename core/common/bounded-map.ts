@@ -1,0 +1,26 @@
+// A map of bounded size, for state whose keys come from outside.
+
+/** A new key beyond `maxSize` evicts the oldest one. Reading a key or setting it again does not change its place. */
+export class BoundedMap<Key, Value> extends Map<Key, Value> {
+  readonly #maxSize: number;
+
+  constructor(maxSize: number) {
+    super();
+    this.#maxSize = maxSize;
+  }
+
+  override set(key: Key, value: Value): this {
+    super.set(key, value);
+    if (this.size > this.#maxSize) {
+      const [oldest = key] = this.keys();
+      this.delete(oldest);
+    }
+    return this;
+  }
+
+  /** Sets the key and makes it the last to be evicted. */
+  setNewest(key: Key, value: Value): void {
+    this.delete(key);
+    this.set(key, value);
+  }
+}
