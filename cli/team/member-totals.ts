@@ -8,7 +8,7 @@ import { type UsageRow, UsageTotals } from '../../sidecar/records/usage-totals.t
 const MAX_USERS = 1_000;
 
 export class MemberTotals extends UsageTotals {
-  readonly #byUser = new BoundedMap<string, UsageTotals>(MAX_USERS);
+  readonly #byUser = new BoundedMap<UsageTotals>(MAX_USERS);
 
   override decided(...event: Parameters<UsageTotals['decided']>): void {
     super.decided(...event);

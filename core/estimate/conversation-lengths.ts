@@ -7,7 +7,7 @@ const MOST_CONVERSATIONS = 4_096;
 
 /** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
 export class ConversationLengths {
-  readonly #tokens = new BoundedMap<string, number>(MOST_CONVERSATIONS);
+  readonly #tokens = new BoundedMap<number>(MOST_CONVERSATIONS);
 
   /** Undefined if the conversation is unknown. */
   tokensOf(id: string | undefined): number | undefined {

@@ -21,7 +21,7 @@ type History = { readonly sketch: QuantileSketch; calls: number; time: ToolTime 
 /** Learns in constant time and bounded memory (under 1 MB). Only calls that ran use memory. */
 export class ToolTimes {
   /** By tool, the one that ended longest ago first. */
-  readonly #tools = new BoundedMap<string, History>(MOST_TOOLS);
+  readonly #tools = new BoundedMap<History>(MOST_TOOLS);
 
   /** The time that a call of this tool reserves. The same object until another call of the tool has ended. */
   expect(tool: string): ToolTime {

@@ -10,12 +10,11 @@ const SAMPLE_MS = 60_000;
 const MAX_KEYS = 2_000;
 
 type Sample = { readonly atMs: number; readonly used: number };
+type PeriodSamples = { readonly startMs: number; readonly samples: Sample[] };
 
 /** Keeps one usage sample a minute for each key. The start of a period is a sample too, with usage 0. */
 export class UseTrend {
-  readonly #samples = new BoundedMap<string, { readonly startMs: number; readonly samples: Sample[] }>(
-    MAX_KEYS,
-  );
+  readonly #samples = new BoundedMap<PeriodSamples>(MAX_KEYS);
 
   /**
    * Extrapolates from the newest sample that is 15 minutes old. Undefined without one, or if the budget is used up or

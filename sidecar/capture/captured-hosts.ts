@@ -107,7 +107,7 @@ export class CapturedHosts {
   readonly #sources: HostSources;
   /** By `SCHEME//HOST:PORT`. A host that only the user has named has no row. */
   readonly #rows = new Map<string, ModelHosts | undefined>();
-  readonly #hosts = new BoundedMap<string, CapturedHost>(MAX_HOSTS);
+  readonly #hosts = new BoundedMap<CapturedHost>(MAX_HOSTS);
 
   constructor(sources: HostSources) {
     this.#sources = sources;

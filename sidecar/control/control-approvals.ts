@@ -19,7 +19,7 @@ export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
-  readonly #unanswered = new BoundedMap<string, string>(2 * MAX_OPEN);
+  readonly #unanswered = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. A failure moves it to the next one. */
   #choice = Math.floor(Math.random() * 1_000);

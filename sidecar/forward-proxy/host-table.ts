@@ -146,7 +146,7 @@ export type HostSources = {
 
 export class HostTable {
   readonly #sources: HostSources;
-  readonly #hosts = new BoundedMap<string, ProxiedHost>(MAX_HOSTS);
+  readonly #hosts = new BoundedMap<ProxiedHost>(MAX_HOSTS);
 
   constructor(sources: HostSources) {
     this.#sources = sources;

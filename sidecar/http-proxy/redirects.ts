@@ -36,7 +36,7 @@ export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
 
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
-  readonly #targets = new BoundedMap<string, RedirectTarget>(MAX_REDIRECTS);
+  readonly #targets = new BoundedMap<RedirectTarget>(MAX_REDIRECTS);
   readonly #warned = new Set<string>();
   /** Made for the first redirect, so that a sidecar starts without node:crypto. */
   #secret: Buffer | undefined;

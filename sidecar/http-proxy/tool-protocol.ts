@@ -161,7 +161,7 @@ const MAX_CONFIRMED = 64;
  */
 export class ToolEndpoints {
   /** By `paths`, which the copies of an upstream share. */
-  readonly #confirmed = new WeakMap<Upstream['paths'], BoundedMap<string, true>>();
+  readonly #confirmed = new WeakMap<Upstream['paths'], BoundedMap<true>>();
 
   /** Without `endpoint`: whether the upstream has any. */
   has({ paths }: Upstream, endpoint?: string): boolean {
@@ -171,7 +171,7 @@ export class ToolEndpoints {
 
   /** Records that the server has shown that it speaks the protocol at this endpoint. */
   confirm({ paths }: Upstream, endpoint: string): void {
-    const confirmed = this.#confirmed.get(paths) ?? new BoundedMap<string, true>(MAX_CONFIRMED);
+    const confirmed = this.#confirmed.get(paths) ?? new BoundedMap<true>(MAX_CONFIRMED);
     this.#confirmed.set(paths, confirmed.set(endpoint, true));
   }
 }

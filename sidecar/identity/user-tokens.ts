@@ -64,9 +64,7 @@ class VerifiedTokens implements UserTokens {
   readonly #options: JWTVerifyOptions;
   readonly #clock: Clock;
   /** By digest, so that no token stays in memory. */
-  readonly #known = new BoundedMap<string, { readonly user: string; readonly endsMs: number }>(
-    MAX_REMEMBERED,
-  );
+  readonly #known = new BoundedMap<Readonly<{ user: string; endsMs: number }>>(MAX_REMEMBERED);
 
   constructor(
     { userTokenHeader, userClaim, userIssuer, userAudience }: TokenSettings,

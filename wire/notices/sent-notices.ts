@@ -19,7 +19,7 @@ export interface SentNotices {
 }
 
 export class SentInMemory implements SentNotices {
-  readonly #keys = new BoundedMap<string, true>(MAX_SENT);
+  readonly #keys = new BoundedMap<true>(MAX_SENT);
 
   claim(key: string): Promise<NoticeClaim> {
     return Promise.resolve(this.#keys.has(key) ? 'sent' : 'claimed');

@@ -27,7 +27,7 @@ export class TokenUsers {
    * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
    * out.
    */
-  readonly #good = new BoundedMap<string, true>(MAX_REMEMBERED);
+  readonly #good = new BoundedMap<true>(MAX_REMEMBERED);
   /** The time at which the rate limit has fully refilled. */
   #paidMs = Number.NEGATIVE_INFINITY;
 

@@ -29,7 +29,7 @@ export class ParkedCalls {
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
   /** The newest request ids for which `opened` was called. */
-  readonly #announcedIds = new BoundedMap<string, true>(2 * MAX_OPEN);
+  readonly #announcedIds = new BoundedMap<true>(2 * MAX_OPEN);
   /** Lookups wait for this, so that a retried call finds the approval that was returned for it. */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
