@@ -20,8 +20,8 @@ import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';
 
 /** Opens the HTTP port, and the port for captured connections if that is wanted. Its code is loaded only then. */
 export async function serveCalls(
-  settings: SidecarSettings,
-  { capture, log }: SidecarParts,
+  settings: Pick<SidecarSettings, 'port' | 'grace' | 'forwardProxy' | 'podState' | 'podCapture'>,
+  { capture, log }: Pick<SidecarParts, 'capture' | 'log'>,
   { clock, lifecycle }: ProcessContext,
   { proxy, table }: { readonly proxy: HttpProxy; readonly table: UpstreamTable },
 ): Promise<{ readonly port: number; readonly captured: Captured | undefined }> {
@@ -46,7 +46,7 @@ export async function serveCalls(
 
 /** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
 export async function serveGrpc(
-  { grpcPort, grpcSocket, grace }: SidecarSettings,
+  { grpcPort, grpcSocket, grace }: Pick<SidecarSettings, 'grpcPort' | 'grpcSocket' | 'grace'>,
   lifecycle: Lifecycle,
   context: GrpcContext,
 ): Promise<{ readonly target: string; openCalls(): number } | undefined> {

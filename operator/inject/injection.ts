@@ -290,7 +290,7 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
 function usedBy(
   container: Container,
   providers: readonly ProviderAddress[],
-  { upstreams, providerKeys }: PodChoices,
+  { upstreams, providerKeys }: Pick<PodChoices, 'upstreams' | 'providerKeys'>,
 ): ProviderAddress[] {
   const env = namedVariables(container);
   const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
@@ -321,7 +321,7 @@ function describeUnnamedAws(
 function routeProviders(
   container: Container,
   known: readonly ProviderAddress[],
-  { upstreams, capture }: PodChoices,
+  { upstreams, capture }: Pick<PodChoices, 'upstreams' | 'capture'>,
   originals: ContainerVariables,
 ): Pick<SidecarTarget, 'addresses'> &
   Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {

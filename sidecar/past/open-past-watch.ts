@@ -32,8 +32,8 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 
 /** Call it before the process opens any connection. Undefined outside a pod. */
 export function openPastWatch(
-  settings: SidecarSettings,
-  { providers, log }: SidecarParts,
+  settings: Pick<SidecarSettings, 'podState' | 'containers'>,
+  { providers, log }: Pick<SidecarParts, 'providers' | 'log'>,
   { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
 ): OpenedPastWatch | undefined {
   const { podState } = settings;

@@ -147,7 +147,7 @@ function providerAt(providers: readonly Provider[], { hostname }: URL): Provider
 }
 
 /** The proxy from the sidecar's environment. In a pod, the proxy of the first container that has one. */
-export function findProxy({ containers }: SidecarSettings): UpstreamProxy | undefined {
+export function findProxy({ containers }: Pick<SidecarSettings, 'containers'>): UpstreamProxy | undefined {
   for (const env of knownEnvironments(process.env, containers, PROXY_VARIABLES)) {
     const [httpsProxy = '', httpProxy = '', noProxy = ''] = ['https_proxy', 'http_proxy', 'no_proxy'].map(
       (name) => [env[name], env[name.toUpperCase()]].find((value) => value !== undefined && value !== ''),
