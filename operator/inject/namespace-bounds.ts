@@ -4,6 +4,7 @@ import { type ComputeResource, type Quantities, readAmount } from './quantity.ts
 
 type Named = { readonly metadata: { readonly name: string; readonly namespace?: string } };
 
+/** Not the client's type, which calls the field `default` `_default`. */
 export type LimitRange = Named & { readonly spec: { readonly limits?: readonly RangeItem[] | null } };
 
 type RangeField = 'min' | 'max' | 'maxLimitRequestRatio' | 'default' | 'defaultRequest';

@@ -105,9 +105,10 @@ function variablesOf(container: Container, names: readonly string[]): OwnVariabl
 /** Follows kubelet's precedence: `env` wins, then the last `envFrom` source that has the key. */
 function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
   const own = env?.findLast((variable) => variable.name === name);
-  if (own !== undefined && own.valueFrom === undefined) return own.value ? [{ value: own.value }] : [];
   const sources = (envFrom ?? []).toReversed().flatMap((source) => keyOf(source, name));
-  return own === undefined ? sources : [{ valueFrom: own.valueFrom }, ...sources];
+  if (own === undefined) return sources;
+  if (own.valueFrom === undefined) return own.value ? [{ value: own.value }] : [];
+  return [{ valueFrom: own.valueFrom }, ...sources];
 }
 
 /**
@@ -116,7 +117,8 @@ function definitionsOf({ env, envFrom }: Container, name: string): Definition[] 
 function keyOf({ prefix = '', configMapRef, secretRef }: EnvSource, name: string): Definition[] {
   const key = name.slice(prefix.length);
   if (!name.startsWith(prefix) || key === '') return [];
-  const reference = { name: (configMapRef ?? secretRef)?.name, key, optional: true };
+  const source = (configMapRef ?? secretRef)?.name;
+  const reference = { ...(source !== undefined && { name: source }), key, optional: true };
   return [
     { valueFrom: configMapRef === undefined ? { secretKeyRef: reference } : { configMapKeyRef: reference } },
   ];

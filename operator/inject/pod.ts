@@ -1,81 +1,32 @@
-// The fields of a pod that injection reads from its raw JSON.
+// The types of a pod's raw JSON, derived from those of the Kubernetes client.
 
-import type { LabelSet } from '../../core/policy/value/selector.ts';
+import type * as k8s from '@kubernetes/client-node';
 import type { Quantities } from './quantity.ts';
 
-/** A pod, or the template of pods. It may hold any other field, and none of them is changed. */
-export type Pod = {
-  readonly metadata?: {
-    readonly name?: string;
-    readonly generateName?: string;
-    readonly labels?: LabelSet | null;
-    readonly annotations?: LabelSet | null;
-    readonly ownerReferences?: readonly PodOwner[] | null;
-  } | null;
-  readonly spec: PodSpec;
-};
+/**
+ * A model of the client as read-only JSON, in which times are strings. An optional list or map may also be `Empty`:
+ * in a manifest, a key without a value is null.
+ */
+export type Json<Model, Empty = never> = Model extends Date
+  ? string
+  : Model extends readonly (infer Item)[]
+    ? readonly Json<Item, Empty>[]
+    : {
+        readonly [Key in keyof Model]:
+          | (Key extends 'requests' | 'limits' ? Quantities : Json<Model[Key], Empty>)
+          | (undefined extends Model[Key] ? (Model[Key] extends object | undefined ? Empty : never) : never);
+      };
 
-/** An entry of `metadata.ownerReferences`. */
-export type PodOwner = { readonly kind: string; readonly name: string; readonly controller?: boolean };
+/** A pod, or the template of pods. */
+export type Pod = Json<{ metadata?: PodMetadata; spec: k8s.V1PodSpec }, null>;
+export type PodMetadata = Omit<k8s.V1ObjectMeta, 'ownerReferences'> & { ownerReferences?: PodOwner[] };
 
-export type PodSpec = {
-  readonly hostNetwork?: boolean;
-  readonly hostPID?: boolean;
-  readonly shareProcessNamespace?: boolean;
-  /** For all containers together. */
-  readonly resources?: Resources | null;
-  readonly os?: { readonly name: string } | null;
-  readonly containers: readonly Container[];
-  readonly initContainers?: readonly Container[] | null;
-  readonly volumes?: readonly Volume[] | null;
-};
-
-export type Volume = {
-  readonly name: string;
-  readonly configMap?: unknown;
-  readonly secret?: (SecretItems & { readonly secretName?: string }) | null;
-  readonly projected?: {
-    readonly sources?:
-      | readonly { readonly secret?: (SecretItems & { readonly name?: string }) | null }[]
-      | null;
-  } | null;
-};
-
-/** The entries of a Secret that a volume mounts; all entries if `items` is absent. */
-type SecretItems = { readonly items?: readonly { readonly key: string }[] | null };
-
-export type VolumeMount = {
-  readonly name: string;
-  readonly mountPath: string;
-  readonly readOnly?: boolean;
-  readonly subPath?: string | null;
-  readonly subPathExpr?: string | null;
-};
-
-export type Resources = { readonly requests?: Quantities | null; readonly limits?: Quantities | null };
-
-export type Container = {
-  readonly name: string;
-  readonly image?: string;
-  readonly restartPolicy?: string;
-  readonly resources?: Resources | null;
-  readonly command?: readonly string[] | null;
-  readonly args?: readonly string[] | null;
-  readonly env?: readonly EnvVariable[] | null;
-  readonly envFrom?: readonly EnvSource[] | null;
-  readonly volumeMounts?: readonly VolumeMount[] | null;
-};
-
-/** A variable that has its value here, or that refers to it. */
-export type EnvVariable = {
-  readonly name: string;
-  readonly value?: string;
-  readonly valueFrom?: unknown;
-};
-
-/** All keys of a ConfigMap or of a Secret as variables. */
-export type EnvSource = {
-  readonly prefix?: string;
-  readonly configMapRef?: { readonly name: string; readonly optional?: boolean };
-  readonly secretRef?: { readonly name: string; readonly optional?: boolean };
-};
+/** The owner of a template has no uid yet. */
+export type PodOwner = Pick<k8s.V1OwnerReference, 'kind' | 'name' | 'controller'>;
+export type PodSpec = Json<k8s.V1PodSpec, null>;
+export type Volume = Json<k8s.V1Volume, null>;
+export type VolumeMount = Json<k8s.V1VolumeMount, null>;
+export type Resources = Json<k8s.V1ResourceRequirements, null>;
+export type Container = Json<k8s.V1Container, null>;
+export type EnvVariable = Json<k8s.V1EnvVar, null>;
+export type EnvSource = Json<k8s.V1EnvFromSource, null>;

@@ -1,6 +1,8 @@
 // Plans the removal of Flyball from a cluster, and lists the pods that users must restart themselves.
 
+import type { V1DeploymentSpec, V1StatefulSetSpec } from '@kubernetes/client-node';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import type { Json, PodMetadata } from '../../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
@@ -14,19 +16,9 @@ import type {
 } from '../../doctor/resources.ts';
 
 /** A workload that creates pods from a template. */
-export type Controller = WorkloadResource & {
-  readonly metadata: {
-    readonly annotations?: LabelSet;
-    readonly ownerReferences?: readonly { readonly controller?: boolean }[];
-  };
-  readonly spec: {
-    readonly paused?: boolean;
-    readonly updateStrategy?: {
-      readonly type?: string;
-      readonly rollingUpdate?: { readonly partition?: number };
-    };
-  };
-};
+export type Controller = WorkloadResource &
+  Json<{ metadata: PodMetadata }> &
+  Json<{ spec: Pick<V1DeploymentSpec, 'paused'> & Pick<V1StatefulSetSpec, 'updateStrategy'> }>;
 
 /** The resources that a removal is planned from. Each has its `kind`. */
 export type RemovalSurvey = {

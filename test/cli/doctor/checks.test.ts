@@ -81,7 +81,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
       deployments: [
         {
           ...operatorOf('flyball'),
-          status: { conditions: [{ type: 'ReplicaFailure', message: 'exceeded quota' }] },
+          status: { conditions: [{ type: 'ReplicaFailure', status: 'True', message: 'exceeded quota' }] },
         },
       ],
     },
@@ -219,7 +219,13 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   ],
   [
     'sidecar-out-of-memory',
-    { pods: [OPERATOR, ETCD, agentPod({ sidecar: { lastState: { terminated: { reason: 'OOMKilled' } } } })] },
+    {
+      pods: [
+        OPERATOR,
+        ETCD,
+        agentPod({ sidecar: { lastState: { terminated: { reason: 'OOMKilled', exitCode: 137 } } } }),
+      ],
+    },
     /sidecar\.memoryLimit/,
   ],
   [

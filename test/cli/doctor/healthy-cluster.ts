@@ -17,6 +17,7 @@ export const NOW_MS = Date.parse('2026-01-01T00:00:00Z');
 
 const DAY_MS = 86_400_000;
 const IMAGE = 'flyball.dev/flyball:0.1.0';
+const STARTED = { restartCount: 0, image: '', imageID: '' };
 
 function labelsOf(component: string) {
   return {
@@ -53,7 +54,7 @@ export function ownPod(component: 'operator' | 'etcd', ready = true): PodResourc
   return {
     metadata: { name: `flyball-${component}`, namespace: 'flyball', labels: labelsOf(component) },
     spec: { containers: [{ name: component, image: IMAGE }] },
-    status: { phase: 'Running', containerStatuses: [{ name: component, ready, restartCount: 0 }] },
+    status: { phase: 'Running', containerStatuses: [{ ...STARTED, name: component, ready }] },
   };
 }
 
@@ -71,12 +72,12 @@ export type AgentChange = {
 /** A running agent with a sidecar. */
 export function agentPod({ image = IMAGE, sidecar, ...change }: AgentChange = {}): PodResource {
   const bare = barePod(change);
-  const status = { name: 'flyball', ready: true, restartCount: 0, state: { running: {} }, ...sidecar };
+  const status = { ...STARTED, name: 'flyball', ready: true, state: { running: {} }, ...sidecar };
   return {
     ...bare,
     spec: {
       ...bare.spec,
-      initContainers: [{ name: 'flyball', restartPolicy: 'Always', image } as { name: string }],
+      initContainers: [{ name: 'flyball', restartPolicy: 'Always', image }],
     },
     status: { ...bare.status, initContainerStatuses: [status] },
   };

@@ -5,11 +5,11 @@ import { Problem } from '../../../runtime/problem.ts';
 
 type Status = Omit<ContainerStatus, 'name'>;
 
-const RUNNING: Status = { ready: true, restartCount: 0 };
-const RESTARTED: Status = { ready: true, restartCount: 1 };
+const RUNNING: Status = { ready: true, restartCount: 0, image: '', imageID: '' };
+const RESTARTED: Status = { ...RUNNING, restartCount: 1 };
 const waiting = (reason: string): Status => ({
+  ...RUNNING,
   ready: false,
-  restartCount: 0,
   state: { waiting: { reason } },
 });
 
@@ -57,9 +57,9 @@ describe('the upgrade of one sidecar', () => {
 
   it('learns from a new event that an image cannot be pulled, where kubelet shows the sidecar as completed', async () => {
     const completed: Status = {
+      ...RUNNING,
       ready: false,
-      restartCount: 0,
-      state: { terminated: { reason: 'Completed' } },
+      state: { terminated: { reason: 'Completed', exitCode: 0 } },
     };
     const [earlier, again] = ['7 Failed to pull image "new"', '9 Failed to pull image "new"'];
     await expect(

@@ -134,7 +134,10 @@ describe('a key of a provider', () => {
     ],
     [
       { volumeMounts: [{ name: 'files', mountPath: '/keys' }] },
-      { name: 'files', projected: { sources: [{ secret: { name: 'llm', items: [{ key: 'token' }] } }] } },
+      {
+        name: 'files',
+        projected: { sources: [{ secret: { name: 'llm', items: [{ key: 'token', path: 'token' }] } }] },
+      },
       'in the volume files; leave the Secret llm out of it',
     ],
     [

@@ -1,7 +1,7 @@
 // What the API server and kubelet make of a patch and of a container's environment, in the simplest words.
 
 import { type JsonPatchOperation, stepsOf } from '../../../operator/inject/json-patch.ts';
-import type { Container, EnvSource, Pod } from '../../../operator/inject/pod.ts';
+import type { Container, EnvSource, EnvVariable, Pod } from '../../../operator/inject/pod.ts';
 
 /** The pod with the patch, as another object. */
 export function patched(pod: Pod, patch: readonly JsonPatchOperation[]): Pod {
@@ -21,8 +21,7 @@ export function patched(pod: Pod, patch: readonly JsonPatchOperation[]): Pod {
 /** The data of ConfigMaps and Secrets, by `configMap/NAME` and `secret/NAME`. */
 export type ClusterData = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-type Reference = { readonly name: string; readonly key: string };
-type ValueFrom = { readonly configMapKeyRef?: Reference; readonly secretKeyRef?: Reference };
+type ValueFrom = NonNullable<EnvVariable['valueFrom']>;
 
 /** The variables that the processes of a container see. */
 export function environmentOf({ env, envFrom }: Container, data: ClusterData): Record<string, string> {
@@ -38,7 +37,7 @@ function variablesOf(
   { prefix = '', configMapRef, secretRef }: EnvSource,
   data: ClusterData,
 ): [string, string][] {
-  const source = configMapRef === undefined ? `secret/${secretRef?.name}` : `configMap/${configMapRef.name}`;
+  const source = configMapRef == null ? `secret/${secretRef?.name}` : `configMap/${configMapRef.name}`;
   return Object.entries(data[source] ?? {}).map(([key, value]) => [prefix + key, value]);
 }
 
@@ -47,6 +46,6 @@ function expand(value: string, seen: Record<string, string>): string {
 }
 
 function lookUp({ configMapKeyRef, secretKeyRef }: ValueFrom, data: ClusterData): string | undefined {
-  if (configMapKeyRef !== undefined) return data[`configMap/${configMapKeyRef.name}`]?.[configMapKeyRef.key];
-  return secretKeyRef && data[`secret/${secretKeyRef.name}`]?.[secretKeyRef.key];
+  if (configMapKeyRef != null) return data[`configMap/${configMapKeyRef.name}`]?.[configMapKeyRef.key];
+  return secretKeyRef ? data[`secret/${secretKeyRef.name}`]?.[secretKeyRef.key] : undefined;
 }
