@@ -1,6 +1,7 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
+import { approvalRoutes } from '../admin/admin.ts';
 import type { ToCommand } from '../core/notice/notice.ts';
 import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
@@ -18,7 +19,6 @@ import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
-import { approvalRoutes } from '../wire/approvals/approval-routes.ts';
 import type { NoticeSettings } from '../wire/notices/notice-settings.ts';
 import type { PriceSettings } from '../wire/prices/price-settings.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';

@@ -19,6 +19,7 @@ const COPIED = [
   'runtime',
   'wire',
   'history',
+  'admin',
   'page',
   'sidecar',
   'operator',

@@ -8,7 +8,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { describeAnswer, describeApproval } from './approval-lines.ts';
-import type { ApprovalSource } from './approval-source.ts';
+import type { ApprovalSource } from './machine-approvals.ts';
 
 export const LIST_FLAGS = {
   history: {

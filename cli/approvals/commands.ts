@@ -13,7 +13,7 @@ import {
   readId,
   rejectWords,
 } from './approval-commands.ts';
-import { type ApprovalSource, controlApprovals, machineApprovals } from './approval-source.ts';
+import { type ApprovalSource, controlApprovals, machineApprovals } from './machine-approvals.ts';
 
 const PLACE = {
   control: {

@@ -1,5 +1,7 @@
 // The interface through which `flyball budget` finds and changes budgets, and its implementation for a control plane.
 
+import { replicaBody } from '../../admin/client.ts';
+import { getRawView, postAction } from '../../admin/view-client.ts';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import {
   type BudgetAct,
@@ -12,8 +14,6 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
 import { type HistoryRecord, parseWriteOff } from '../../core/extra/write-off.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { replicaBody } from '../command/replica-answer.ts';
-import { getRawView, postAction } from '../command/view-client.ts';
 
 /** Budgets that were found, and how to change them. */
 export type BudgetMatches = FoundBudgets & {

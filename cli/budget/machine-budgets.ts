@@ -2,6 +2,7 @@
 // requires its confirmation code. All other budgets are changed in their state folder.
 
 import { realpathSync } from 'node:fs';
+import { getRawView } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
@@ -16,7 +17,6 @@ import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/usage-stor
 import { changeSavedUse, isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { getRawView } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import {

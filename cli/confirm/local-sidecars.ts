@@ -3,13 +3,13 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ViewResponse } from '../../admin/view-client.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import type { ViewResponse } from '../command/view-client.ts';
 
 /** `name` is for messages: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };

@@ -1,12 +1,12 @@
 // `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots at once.
 
+import { postAction } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
-import { postAction } from '../command/view-client.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 

@@ -1,5 +1,6 @@
 // `flyball explain ID`: shows why a call was allowed, held or denied.
 
+import { getView } from '../../admin/view-client.ts';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
@@ -22,7 +23,6 @@ import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle, PLAIN } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { getView } from '../command/view-client.ts';
 import { findKeptDecision } from '../serve/kept-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';

@@ -2,14 +2,14 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { replicaBody } from '../../admin/client.ts';
+import { getView, type ViewResponse } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 import { toHistoryPath } from '../../history/history-routes.ts';
 import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { replicaBody } from '../command/replica-answer.ts';
-import { getView, type ViewResponse } from '../command/view-client.ts';
 
 /** Summing the usage of a large cluster takes longer than any other view. */
 const TIMEOUT_MS = 60_000;

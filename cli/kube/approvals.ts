@@ -9,7 +9,7 @@ import {
   readId,
   rejectWords,
 } from '../approvals/approval-commands.ts';
-import { controlApprovals } from '../approvals/approval-source.ts';
+import { controlApprovals } from '../approvals/machine-approvals.ts';
 import type { Invocation } from '../command/command.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

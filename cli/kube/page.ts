@@ -1,5 +1,6 @@
 // `kubectl flyball page`: prints an expiring link to the web page.
 
+import { postRawAction, type ViewResponse } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import {
   LINKS_PATH,
@@ -15,7 +16,6 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { postRawAction, type ViewResponse } from '../command/view-client.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';

@@ -1,10 +1,10 @@
 // Reads the cluster snapshot for the checks of the doctor. It changes nothing.
 
 import { connect } from 'node:tls';
+import { getView } from '../../admin/view-client.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { getView } from '../command/view-client.ts';
 import type { ClusterSnapshot, ReplicaReport } from '../doctor/check.ts';
 import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/components.ts';
 import type {

@@ -1,9 +1,9 @@
 // Finds the sidecars that decide the calls of a stdio server.
 
+import { getView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../command/state-folder.ts';
-import { getView } from '../command/view-client.ts';
 import { loopbackUrl } from '../run/join.ts';
 import { findRunAddress } from '../serve/run-address.ts';
 import type { McpInvocation } from './settings.ts';

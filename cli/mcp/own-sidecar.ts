@@ -1,6 +1,7 @@
 // The sidecar that `flyball mcp --policies` starts for one server.
 
 import { isDeepStrictEqual } from 'node:util';
+import { getRawView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
@@ -9,7 +10,6 @@ import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../command/state-folder.ts';
-import { getRawView } from '../command/view-client.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
 import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';

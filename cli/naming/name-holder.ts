@@ -1,13 +1,13 @@
 // Finds what has the name of an interpreter, and so keeps its script from getting a name of its own.
 
 import { statSync } from 'node:fs';
+import { getView } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActs, type StopAct } from '../../core/stop/stop-act.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import { listAgentUse } from '../../sidecar/usage-store/agent-use.ts';
-import { getView } from '../command/view-client.ts';
 import { folderHistory, type HistorySource, sidecarHistory } from '../history/history-source.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { readFiles } from '../policy/policy-files.ts';

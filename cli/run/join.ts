@@ -2,6 +2,7 @@
 // it must be on this machine or behind a relay, must be Flyball, and must forward to the same upstreams as before.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { getView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { isLoopback } from '../../runtime/loopback.ts';
 import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
@@ -15,7 +16,6 @@ import {
   RUN_PREFIX,
   standardProviders,
 } from '../../wire/base-urls.ts';
-import { getView } from '../command/view-client.ts';
 import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */

@@ -5,9 +5,9 @@ import { url } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
+import { controlStops, machineStops } from './machine-stops.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
 import { checkTyping, END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
-import { controlStops, machineStops } from './stop-store.ts';
 import { toTargetFlags } from './stop-words.ts';
 
 const PLACE = {

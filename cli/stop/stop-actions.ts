@@ -8,7 +8,7 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { StopStore } from './stop-store.ts';
+import type { StopStore } from './machine-stops.ts';
 import { describeStop, describeTarget } from './stop-words.ts';
 
 export const LIST_FLAGS = {

@@ -1,6 +1,7 @@
 // `flyball serve --listen`: puts a gate for other machines in front of the sidecar.
 
 import { hostname } from 'node:os';
+import { getView } from '../../admin/view-client.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type HostPort, writeHostPort } from '../../runtime/setting-parsers.ts';
@@ -11,7 +12,6 @@ import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
 import type { AboutView } from '../../sidecar/views/own-views.ts';
 import type { Terminal } from '../command/command.ts';
-import { getView } from '../command/view-client.ts';
 import { openMemberAccess } from './member-access.ts';
 import { MemberTotals } from './member-totals.ts';
 import { createMemberViews } from './member-views.ts';

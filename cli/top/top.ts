@@ -1,6 +1,7 @@
 // `flyball top`: shows the current agents and the usage of limits, for one sidecar or for the control plane.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { getView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { boolean, url, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
@@ -9,7 +10,6 @@ import type { TopView } from '../../sidecar/views/top-view.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { getView } from '../command/view-client.ts';
 import { controlHistory, sidecarHistory } from '../history/history-source.ts';
 import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { takeScreen } from '../terminal/screen.ts';

@@ -2,11 +2,11 @@
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { toAnswerer } from '../../admin/admin.ts';
+import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
 import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { createServer } from '../../runtime/node-http.ts';
-import type { ApprovalKeeper } from '../../wire/approvals/approval-keeper.ts';
-import { toAnswerer } from '../../wire/approvals/approval-routes.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import type { WebhookSigner } from './webhook-signer.ts';
 

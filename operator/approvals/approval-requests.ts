@@ -1,6 +1,7 @@
 // Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
+import type { ApprovalService } from '../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, AskedBudget } from '../../core/approval/approval.ts';
 import { parseQuestion } from '../../core/approval/parse-approval.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
@@ -12,7 +13,6 @@ import {
   type ApprovalRequest,
 } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
 const CLAIM = /^[\w-]{16,64}$/;

@@ -1,5 +1,6 @@
 // Wires up approvals at a replica: the stored requests, the webhook, and the port for signed answers.
 
+import { ApprovalKeeper, type KeeperParts } from '../../admin/approval-keeper.ts';
 import type { Approval } from '../../core/approval/approval.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { closeServer } from '../../runtime/close-server.ts';
@@ -8,7 +9,6 @@ import { listen } from '../../runtime/listen.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { writeHostPort } from '../../runtime/setting-parsers.ts';
-import { ApprovalKeeper, type KeeperParts } from '../../wire/approvals/approval-keeper.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { Store } from '../store/store.ts';
 import { createAnswerServer } from './answer-server.ts';

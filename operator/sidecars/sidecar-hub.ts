@@ -1,5 +1,6 @@
 // All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
+import type { ApprovalService } from '../../admin/approval-keeper.ts';
 import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
@@ -11,7 +12,6 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { compressPrices, type PriceUpdate } from '../../wire/prices/price-update.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';

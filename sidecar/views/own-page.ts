@@ -1,5 +1,6 @@
 // Serves the page of a standalone sidecar. This file is loaded only if the page is served.
 
+import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageSource } from '../../core/page/page-source.ts';
@@ -8,7 +9,6 @@ import { toAllLimits } from '../../core/view/limit-view.ts';
 import { createPageServer, type PageServer } from '../../page/server/page-server.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { ApprovalKeeper } from '../../wire/approvals/approval-keeper.ts';
 import type { Governor } from '../call/governor.ts';
 import { createLoopbackAccess } from '../identity/loopback-access.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';

@@ -1,6 +1,7 @@
 // A governor behind the admission steps, without a front end. It leaves out the steps on runaways.
 
 import { onTestFinished } from 'vitest';
+import type { ApprovalService } from '../../admin/approval-keeper.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import {
   Admission,
@@ -16,7 +17,6 @@ import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 import { ParkedCalls } from '../../sidecar/steps/approvals/parked-calls.ts';
 import type { RunawayWatch } from '../../sidecar/steps/runaways/runaway-watch.ts';
 import { createSteps } from '../../sidecar/steps/steps.ts';
-import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import { BOUNDS } from '../core/action/tool-calls.ts';
 import { WORKLOAD } from './defaults.ts';
 

@@ -1,11 +1,11 @@
 // Checks of the way to the providers: base URLs, proxies and CAs. A URL may hold a password, so only hosts are shown.
 
 import { X509Certificate } from 'node:crypto';
+import { THIS_MACHINE } from '../../../admin/view-client.ts';
 import { readTextFileSync } from '../../../runtime/text-file.ts';
 import { toProxyUrl } from '../../../sidecar/upstream/proxy-dispatcher.ts';
 import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';
-import { THIS_MACHINE } from '../../command/view-client.ts';
 import { describeUnclearProviders, overriddenProviders, ownUpstreams } from '../../serve/environment.ts';
 import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';

@@ -5,6 +5,7 @@
 // again when it has its reservations. The one exception: it keeps the approval while an equal call of its request waits
 // for a person, because that call would take it.
 
+import { subjectOf } from '../../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import {
   type ApprovalRequirement,
@@ -19,7 +20,6 @@ import { showCall } from '../../../core/approval/shown-call.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 import type {
   AdmissionStep,
   OpenAdmission,

@@ -3,11 +3,11 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { ApprovalStore } from '../../../admin/approval-keeper.ts';
 import type { Approval } from '../../../core/approval/approval.ts';
 import type { ApprovalList, ApprovalStep } from '../../../core/approval/approval-list.ts';
 import { parseApprovals } from '../../../core/approval/parse-approval.ts';
 import type { Log } from '../../../runtime/log.ts';
-import type { ApprovalStore } from '../../../wire/approvals/approval-keeper.ts';
 import { appendLines, parseJsonLines } from '../../state-file/json-lines.ts';
 
 const RECORD = 'approvals.jsonl';

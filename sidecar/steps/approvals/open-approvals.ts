@@ -1,14 +1,10 @@
 // Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
 
+import { approvalRoutes } from '../../../admin/admin.ts';
+import { ApprovalKeeper, type ApprovalService, type KeeperParts } from '../../../admin/approval-keeper.ts';
 import type { Question } from '../../../core/approval/approval.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../../runtime/health-server.ts';
-import {
-  ApprovalKeeper,
-  type ApprovalService,
-  type KeeperParts,
-} from '../../../wire/approvals/approval-keeper.ts';
-import { approvalRoutes } from '../../../wire/approvals/approval-routes.ts';
 import type { Metrics } from '../../metrics.ts';
 import type { SidecarParts } from '../../sidecar-parts.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';

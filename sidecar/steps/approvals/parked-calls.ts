@@ -1,11 +1,11 @@
 // The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
 
 import { randomUUID } from 'node:crypto';
+import { type ApprovalService, subjectOf } from '../../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../../core/approval/approval-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { type ApprovalService, subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 
 /** The interval for looking up answers. */
 const POLL_MS = 250;

@@ -2,6 +2,7 @@
 
 import { create } from '@bufbuild/protobuf';
 import { expect, it, onTestFinished } from 'vitest';
+import { ApprovalKeeper } from '../../../admin/approval-keeper.ts';
 import { REQUEST_MS } from '../../../core/approval/approval.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { StoredBooks } from '../../../operator/approvals/stored-books.ts';
@@ -10,7 +11,6 @@ import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import { createClock } from '../../../runtime/clock.ts';
-import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/approvals/world.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { until } from '../../sidecar/until.ts';

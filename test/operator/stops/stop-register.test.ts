@@ -1,7 +1,7 @@
 // Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { controlStops } from '../../../cli/stop/stop-store.ts';
+import { controlStops } from '../../../cli/stop/machine-stops.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';

@@ -1,6 +1,7 @@
 // How long calls wait for a person, and what they ask meanwhile. In virtual time.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { ApprovalKeeper } from '../../../admin/approval-keeper.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { MCP_HOLD } from '../../../sidecar/mcp/protocol.ts';
@@ -8,7 +9,6 @@ import { type ModelCaller, ToolDecisions } from '../../../sidecar/model-tools/to
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
 import { ParkedCalls } from '../../../sidecar/steps/approvals/parked-calls.ts';
-import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
 import { arriving, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';

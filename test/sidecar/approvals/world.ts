@@ -1,8 +1,8 @@
 // A person and a bank around sidecars whose policies ask. What a test starts here ends with the test.
 
 import { onTestFinished } from 'vitest';
+import { toAnswerPath } from '../../../admin/admin.ts';
 import type { Approval } from '../../../core/approval/approval.ts';
-import { toAnswerPath } from '../../../wire/approvals/approval-routes.ts';
 import { ControlWorld, type StartOptions } from '../../operator/control-world.ts';
 import { type Governed, type GovernedOptions, policyOf } from '../governed.ts';
 import { start } from '../model-tools/forms.ts';

@@ -1,5 +1,7 @@
 // The stores of stops for `stop`, `resume` and `stops`: the user's state folder, or a control plane.
 
+import { replicaBody } from '../../admin/client.ts';
+import { getView, postAction } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
@@ -7,9 +9,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
-import { replicaBody } from '../command/replica-answer.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { getView, postAction } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 

@@ -4,8 +4,8 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
-import { isMap } from '../../core/common/plain-value.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { isMap } from '../core/common/plain-value.ts';
+import { toPrintable } from '../runtime/printable.ts';
 
 const TIMEOUT_MS = 5_000;
 

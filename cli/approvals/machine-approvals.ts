@@ -1,14 +1,14 @@
 // The sources of approval requests: the running processes of this user, or a control plane.
 
+import { toAnswerPath } from '../../admin/admin.ts';
+import { replicaBody } from '../../admin/client.ts';
+import { getView, postAction } from '../../admin/view-client.ts';
 import type { Approval, PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
-import { toAnswerPath } from '../../wire/approvals/approval-routes.ts';
 import type { Terminal } from '../command/command.ts';
-import { replicaBody } from '../command/replica-answer.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { getView, postAction } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { describeApproval } from './approval-lines.ts';

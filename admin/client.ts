@@ -1,6 +1,6 @@
 // Reads the result of a request to the health address of a control replica.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../runtime/problem.ts';
 import type { ViewResponse } from './view-client.ts';
 
 const NO_ANSWER =

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it } from 'vitest';
-import { getView } from '../../../cli/command/view-client.ts';
+import { getView } from '../../admin/view-client.ts';
 
 /** Sets the title of the terminal, clears the screen, and reverses the text after it. */
 const HOSTILE = '\u001b]0;x\u0007\u001b[2J\u009b31m\u202e\nlimit';

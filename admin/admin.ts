@@ -1,10 +1,10 @@
 // The HTTP routes with which people list and answer approvals. `run` and `serve` have them, and a replica's health
 // port.
 
-import type { PersonAnswer } from '../../core/approval/approval.ts';
-import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
-import type { PrivateRoutes } from '../../runtime/health-server.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import type { PersonAnswer } from '../core/approval/approval.ts';
+import type { AnswerOutcome } from '../core/approval/approval-list.ts';
+import type { PrivateRoutes } from '../runtime/health-server.ts';
+import { toPrintable } from '../runtime/printable.ts';
 import type { ApprovalKeeper } from './approval-keeper.ts';
 
 const MAX_NAME = 128;

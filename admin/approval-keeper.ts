@@ -2,7 +2,7 @@
 // replica.
 
 import { randomBytes } from 'node:crypto';
-import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../../core/approval/approval.ts';
+import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../core/approval/approval.ts';
 import {
   type AnswerOutcome,
   type ApprovalList,
@@ -11,12 +11,12 @@ import {
   consult,
   giveBack,
   withoutEnded,
-} from '../../core/approval/approval-list.ts';
-import { describeBudget, toExtraAmount } from '../../core/approval/budget-question.ts';
-import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
-import { namespaceOfRule } from '../../core/policy/plan.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { digestOf } from '../digest.ts';
+} from '../core/approval/approval-list.ts';
+import { describeBudget, toExtraAmount } from '../core/approval/budget-question.ts';
+import { type BudgetAct, type BudgetResult, isDone } from '../core/extra/budget-act.ts';
+import { namespaceOfRule } from '../core/policy/plan.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { digestOf } from '../wire/digest.ts';
 
 /** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
 export interface ApprovalService {
