@@ -1,16 +1,82 @@
-// Reads the result of a request to the health address of a control replica.
+// The client of `Admin` at a control plane.
 
 import { Problem } from '../runtime/problem.ts';
-import type { ViewResponse } from './view-client.ts';
+import { ACTIONS, type Admin, type AdminAction, type InputOf, type OutputOf, ROUTES } from './admin.ts';
+import { getRawView, getView, postAction, postRawAction, type ViewResponse } from './view-client.ts';
+
+/** Summing the usage of a large cluster takes longer than any other view. */
+const USAGE_TIMEOUT_MS = 60_000;
+
+const ASK_FOR_LESS = 'group by less, or ask for less time';
 
 const NO_ANSWER =
   'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
 
-/**
- * Returns the response body, or throws a Problem that says what to do. `topic` names what was requested, such as
- * `stops`.
- */
-export function replicaBody(fetched: ViewResponse, { origin }: URL, topic: string): unknown {
+/** `control` is the health address of a replica. Every method rejects with a Problem that says what to do. */
+export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Admin {
+  const parse = <Action extends AdminAction>(
+    action: Action,
+    input: InputOf<Action>,
+    fetched: ViewResponse,
+  ): OutputOf<Action> => {
+    const { topic, parseBody } = ROUTES[action];
+    return parseBody(replicaBody(fetched, control, topic), input, control);
+  };
+  const methods = ACTIONS.map((action) => [
+    action,
+    async (input: InputOf<typeof action>) => parse(action, input, await sendAction(control, action, input)),
+  ]);
+  return {
+    ...(Object.fromEntries(methods) as Admin), // Each action has a method, with the types of its route.
+    changeBudget: async (act) => {
+      const fetched = await sendAction(control, 'changeBudget', act);
+      // The replica may have stored the change before it failed.
+      if (fetched.kind === 'unavailable' || hasFailed(fetched)) return { outcome: 'pending' };
+      return parse('changeBudget', act, fetched);
+    },
+    usage: async (query) => {
+      const fetched = await fetchUsage(control, query, usageTimeoutMs);
+      if (!hasFailed(fetched)) return parse('usage', query, fetched);
+      const causes = `either the answer has too many rows (${ASK_FOR_LESS}), or etcd does not answer`;
+      throw new Problem(
+        'UNAVAILABLE',
+        `${control.origin} cannot give this usage: ${causes}. Its log says which`,
+      );
+    },
+  };
+}
+
+/** Sends the request of an action to a replica or a sidecar, without a confirmation code. Never rejects. */
+export function sendAction<Action extends AdminAction>(
+  base: URL,
+  action: Action,
+  input: InputOf<Action>,
+): Promise<ViewResponse> {
+  const { method, isRaw, toPath } = ROUTES[action];
+  const [get, post] = isRaw ? [getRawView, postRawAction] : [getView, postAction];
+  return (method === 'GET' ? get : post)(base, toPath(input));
+}
+
+/** Like `sendAction` for `usage`, which may take long. Rejects with a Problem if it times out. */
+export async function fetchUsage(
+  base: URL,
+  query: InputOf<'usage'>,
+  timeoutMs = USAGE_TIMEOUT_MS,
+): Promise<ViewResponse> {
+  const fetched = await getView(base, ROUTES.usage.toPath(query), timeoutMs);
+  if (fetched.kind !== 'unavailable' || !fetched.isLate) return fetched;
+  throw new Problem(
+    'UNAVAILABLE',
+    `${base.origin} has not answered within ${timeoutMs / 1_000} s: ${ASK_FOR_LESS}`,
+  );
+}
+
+function hasFailed(fetched: ViewResponse): boolean {
+  return fetched.kind === 'rejected' && fetched.status === 500;
+}
+
+/** Returns the response body, or throws a Problem that says what to do. */
+function replicaBody(fetched: ViewResponse, { origin }: URL, topic: string): unknown {
   if (fetched.kind === 'answered') return fetched.body;
   const causes: Readonly<Record<number, string>> = {
     403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',

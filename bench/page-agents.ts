@@ -7,9 +7,9 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import type { AgentActivity, LimitedDecision } from '../core/page/agent-activity.ts';
-import type { PageSource } from '../core/page/page-source.ts';
 import { openHistory } from '../history/sqlite-history.ts';
 import { createPageServer } from '../page/server/page-server.ts';
+import type { PageSource } from '../page/server/page-source.ts';
 import { createLineWriter } from '../runtime/line-writer.ts';
 import { createLog } from '../runtime/log.ts';
 import { median } from './percentile.ts';

@@ -24,12 +24,8 @@ const COMMANDS = {
   explain: async () => (await import('./explain/explain.ts')).explain,
   doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
   top: async () => (await import('./top/top.ts')).top,
-  stop: async () => (await import('./stop/commands.ts')).stop,
-  resume: async () => (await import('./stop/commands.ts')).resume,
-  stops: async () => (await import('./stop/commands.ts')).stops,
-  approvals: async () => (await import('./approvals/commands.ts')).approvals,
-  approve: async () => (await import('./approvals/commands.ts')).approve,
-  deny: async () => (await import('./approvals/commands.ts')).deny,
+  // Several commands, which are loaded for any word that has no row of its own.
+  admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
   forget: async () => (await import('./control/forget.ts')).forget,
   usage: async () => (await import('./history/usage.ts')).usage,
   budget: async () => (await import('./budget/command.ts')).budget,
@@ -75,9 +71,13 @@ async function main(args: readonly string[]): Promise<number> {
 /** Loads the command with this name, or all commands if there is no such command. */
 async function loadCommands(word: string | undefined): Promise<readonly Command[]> {
   const all = Object.entries(COMMANDS);
-  const named = all.filter(([name]) => name === word);
-  const commands = await Promise.all((named.length > 0 ? named : all).map(([, load]) => load()));
-  return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
+  const load = async (rows: typeof all): Promise<readonly Command[]> => {
+    const commands = (await Promise.all(rows.map(([, loadRow]) => loadRow()))).flat();
+    return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
+  };
+  const row = all.find(([name]) => name === word) ?? ['admin', COMMANDS.admin];
+  const commands = await load([row]);
+  return commands.some(({ name }) => name === word) ? commands : load(all);
 }
 
 /** Reads the version from package.json, two folders above the bundle. */

@@ -1,19 +1,21 @@
 // One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
 // policy-flow.ts has the path of policies.
 
-import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
+import type { PageSource } from '../page/server/page-source.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { BudgetWorker } from './budgets/budget-worker.ts';
 import { WriteOffRecorder } from './budgets/write-off-recorder.ts';
+import { ReplicaHistory } from './history/replica-history.ts';
 import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { PageData } from './page/page-data.ts';
 import { PolicyFlow } from './policy-flow.ts';
 import { PRUNE_MS, pruneHistories } from './prune-histories.ts';
+import { createReplicaAdmin, type ReplicaAdmin } from './replica-admin.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
@@ -40,6 +42,8 @@ export class ControlReplica implements ClaimUser {
   readonly hub: SidecarHub;
   /** Accepts extra amounts and resets for any budget, whichever replica owns it. */
   readonly budgets: BudgetRegister;
+  /** What people do, for all replicas together. */
+  readonly admin: ReplicaAdmin;
   /** The data of the web page, for all replicas together. */
   readonly pageSource: PageSource;
   /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
@@ -89,7 +93,9 @@ export class ControlReplica implements ClaimUser {
       budgets: this.budgets,
       isResponsible: () => this.policyFlow.publisher.isActive,
     });
-    this.pageData = new PageData(this, this.#shards, options);
+    const history = new ReplicaHistory(options);
+    this.admin = createReplicaAdmin(this, history.reader, options);
+    this.pageData = new PageData(this, this.#shards, history, options);
     this.pageSource = this.pageData.source;
     this.hub = new SidecarHub({
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },

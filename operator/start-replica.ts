@@ -1,19 +1,13 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
-import { approvalRoutes } from '../admin/admin.ts';
+import { adminRoutes } from '../admin/admin.ts';
 import type { ToCommand } from '../core/notice/notice.ts';
-import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
-import { historyRoutes } from '../history/history-routes.ts';
+import type { PageSource } from '../page/server/page-source.ts';
 import { createClock } from '../runtime/clock.ts';
 import { watchClock } from '../runtime/clock-watch.ts';
-import {
-  createHealthServer,
-  joinRoutes,
-  type PrivateRoutes,
-  type ReadinessCheck,
-} from '../runtime/health-server.ts';
+import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../runtime/health-server.ts';
 import { createInstruments, observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
@@ -22,7 +16,6 @@ import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import type { NoticeSettings } from '../wire/notices/notice-settings.ts';
 import type { PriceSettings } from '../wire/prices/price-settings.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
-import { budgetRoutes } from './budgets/budget-routes.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
@@ -34,7 +27,6 @@ import type { ControlReplicaOptions } from './replica-options.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
-import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
@@ -142,7 +134,7 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, joinRoutes(stopRoutes(replica.stops, log), parts.page?.routes ?? {})),
+    ...toRoutes(replica, store, parts.page?.routes ?? {}),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
@@ -186,20 +178,18 @@ function feedSidecars(
 
 /** The routes of the health port for local programs, including `more`. */
 function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): PrivateRoutes {
-  const others = joinRoutes(more, approvalRoutes(replica.approvals.keeper));
-  const budgets = budgetRoutes(replica, store);
+  const admin = adminRoutes(replica.admin);
   return {
     views: {
-      ...budgets.views,
-      ...others.views,
-      ...historyRoutes(replica.pageSource.history).views,
+      ...admin.views,
+      ...more.views,
       '/v1/control': () => toControlView(replica.state),
       '/v1/shares': () => replica.shares,
       '/v1/audit': () => readAuditLog(store),
     },
     actions: {
-      ...budgets.actions,
-      ...others.actions,
+      ...admin.actions,
+      ...more.actions,
       '/v1/forget': (query) =>
         replica.forget({
           sidecar: query.get('sidecar') ?? '',

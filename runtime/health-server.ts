@@ -39,14 +39,6 @@ export type HealthServerOptions = {
 
 export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
 
-/** Merges several sets of routes into one. */
-export function joinRoutes(...all: readonly PrivateRoutes[]): PrivateRoutes {
-  return {
-    views: Object.fromEntries(all.flatMap(({ views = {} }) => Object.entries(views))),
-    actions: Object.fromEntries(all.flatMap(({ actions = {} }) => Object.entries(actions))),
-  };
-}
-
 export interface HealthServer {
   /** The port it listens on. */
   readonly port: number;

@@ -7,7 +7,6 @@ import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import type { Priorities } from '../core/policy/priority.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
-import { joinRoutes } from '../runtime/health-server.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -61,12 +60,10 @@ export async function openGovernor(
   });
   observeGovernor(metrics, governor, runaways.held);
   const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
-  const approvals = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
-  const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
-  const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
+  const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
-  const steps = createSteps({ governor, clock, runaways, parked: approvals.parked });
-  return { governor, control, stops, steps, runaways, approvals, person, metrics, budgets, edits };
+  const steps = createSteps({ governor, clock, runaways, parked });
+  return { governor, control, stops, steps, runaways, keeper, metrics, budgets, edits };
 }
 
 /** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */

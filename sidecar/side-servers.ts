@@ -13,6 +13,7 @@ import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import { takeOverAfter } from './http1/socket-reads.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
+import { type AdminStores, createSidecarAdmin } from './sidecar-admin.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import type { UpstreamTable } from './upstream/upstream-table.ts';
 import type { PersistentUsage } from './usage-store/persistent-usage.ts';
@@ -68,13 +69,15 @@ export async function servePage(
     records,
     proxy,
     ...page
-  }: Omit<OwnPageParts, 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+  }: AdminStores &
+    Omit<OwnPageParts, 'admin' | 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;
   if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
   const { serveOwnPage } = await import('./views/own-page.ts');
   const server = await serveOwnPage(options, {
     ...page,
+    admin: createSidecarAdmin(page, history),
     history,
     activity: () => records.activity(proxy.openByAgent()),
   });

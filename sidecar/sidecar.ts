@@ -1,18 +1,14 @@
 // Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
-import type { HistoryReader } from '../core/history/usage-history.ts';
-import { historyRoutes } from '../history/history-routes.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
 import { watchClock } from '../runtime/clock-watch.ts';
-import { joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from './call/decision-id.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
-import type { PersonRoutes } from './http-proxy/person-routes.ts';
 import type { OpenSockets } from './http-proxy/socket-front-end.ts';
 import { AgentRoster } from './identity/agent-roster.ts';
 import { createModelMeter } from './meter/model-meter.ts';
@@ -29,6 +25,7 @@ import type { UsageRow } from './records/usage-totals.ts';
 import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
+import { toPersonRoutes } from './sidecar-admin.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { openTools } from './tool-protocols.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
@@ -103,7 +100,7 @@ async function start(
   const own = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
-    ...{ hasHistory: (governed.person && records.history) !== undefined, namesAgent: parts.namesAgent },
+    ...{ hasHistory: (parts.confirmation && records.history) !== undefined, namesAgent: parts.namesAgent },
     ...{ lastMinute: records.lastMinute, openByAgent: () => proxy.openByAgent() },
   });
   const proxy = new HttpProxy({
@@ -113,7 +110,7 @@ async function start(
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     clientSeen: past?.clientSeen,
-    person: withHistory(governed.person, records.history),
+    person: toPersonRoutes(governed, records.history, parts.confirmation),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
     ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
@@ -158,10 +155,6 @@ const openSockets: OpenSockets = async (context, start) =>
 async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
   for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))
     log.error('stop failed', { name, error });
-}
-
-function withHistory(person: PersonRoutes | undefined, history: HistoryReader | undefined) {
-  return person && history ? { ...person, ...joinRoutes(person, historyRoutes(history)) } : person;
 }
 
 /** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */

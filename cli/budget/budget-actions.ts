@@ -1,11 +1,10 @@
-// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`, shared by `flyball` and `kubectl
-// flyball`.
+// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`.
 
 import { randomBytes } from 'node:crypto';
 import { KEY_PARTS } from '../../core/call/call.ts';
 import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { type BudgetSearch, isNamed } from '../../core/extra/budget-search.ts';
+import { type BudgetSearch, type FoundBudgets, isNamed } from '../../core/extra/budget-search.ts';
 import { isWriteOff } from '../../core/extra/write-off.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
@@ -17,7 +16,6 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { BudgetMatches, BudgetStore } from './budget-store.ts';
 import {
   describeBucket,
   describeDone,
@@ -26,6 +24,7 @@ import {
   toGiveBacks,
   toHistoryRow,
 } from './budget-words.ts';
+import type { BudgetAdmin } from './machine-budgets.ts';
 
 const keyFlag = (part: string) => ({
   flag: `--${part}`,
@@ -76,10 +75,10 @@ export type BudgetArguments = {
   readonly value: string;
 };
 
-/** The user who runs the command, the store of the budgets, and the terminal for messages. */
+/** The user who runs the command, the budgets, and the terminal for messages. */
 export type BudgetActor = {
   readonly by: string;
-  readonly store: BudgetStore;
+  readonly admin: BudgetAdmin;
   readonly terminal: Terminal;
   /** Builds the whole command line for these arguments. */
   toCommand(words: string): string;
@@ -114,14 +113,13 @@ export async function runBudgetCommand(
   flags: Flags,
 ): Promise<number> {
   if (wish.verb === 'history') return listHistory(actor, flags);
-  const { by, store, terminal, toCommand } = actor;
+  const { by, admin, terminal, toCommand } = actor;
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
   const search = { limit: wish.limit, key: Object.fromEntries(given) };
-  const kept = await store.find(search);
-  const bucket = chooseBucket(kept, search);
+  const bucket = chooseBucket(await admin.findBudgets(search), search);
   const { id = createActId(), reason = '' } = flags;
   const act = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
-  const [{ result } = { result: { outcome: 'pending' } as const }] = await kept.act([act]);
+  const result = await admin.changeBudget(act);
   if (flags.json) terminal.out(`${JSON.stringify({ act, result })}\n`);
   if (!isDone(result)) {
     terminal.err(`${describeFailure(act, result.outcome)}\n`);
@@ -135,9 +133,9 @@ export async function runBudgetCommand(
   return EXIT.ok;
 }
 
-async function listHistory({ store, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
-  const records = await store.history();
-  const rules = records.some(isWriteOff) ? (await store.find({ limit: '', key: {} })).rules : [];
+async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
+  const records = await admin.budgetHistory();
+  const rules = records.some(isWriteOff) ? (await admin.findBudgets({ limit: '', key: {} })).rules : [];
   const commands = new Map(
     Array.from(toGiveBacks(records, Date.now(), rules), ([id, words]) => [id, toCommand(words)]),
   );
@@ -161,7 +159,10 @@ async function listHistory({ store, terminal, toCommand }: BudgetActor, { json }
  * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
  * one is meant.
  */
-function chooseBucket({ rules, buckets, place }: BudgetMatches, { limit }: BudgetSearch): BucketName {
+function chooseBucket(
+  { rules, buckets, place = 'at the control plane' }: FoundBudgets & { readonly place?: string },
+  { limit }: BudgetSearch,
+): BucketName {
   const isDouble = (bucket: BucketName): boolean =>
     bucket.key[0] === 'claimed' &&
     buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));

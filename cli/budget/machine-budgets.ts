@@ -2,8 +2,8 @@
 // requires its confirmation code. All other budgets are changed in their state folder.
 
 import { realpathSync } from 'node:fs';
-import { getRawView } from '../../admin/view-client.ts';
-import { mapOf } from '../../core/common/plain-value.ts';
+import { type Admin, ROUTES } from '../../admin/admin.ts';
+import { sendAction } from '../../admin/client.ts';
 import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import {
@@ -19,14 +19,6 @@ import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import {
-  actPath,
-  type BudgetMatches,
-  type BudgetStore,
-  searchPath,
-  toFound,
-  toResult,
-} from './budget-store.ts';
 
 /** Selects among budgets with the same name, by state directory or by process. */
 export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
@@ -34,25 +26,48 @@ export type MachineFilter = { readonly state?: string | undefined; readonly pid?
 /** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
 type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
 
-/** Searches the running processes first, and then the state folder. */
-export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetStore {
+/** Budgets that were found, and how to change them. `place` says where they are, for messages: `in DIR`. */
+type BudgetMatches = FoundBudgets & {
+  readonly place: string;
+  change(act: BudgetAct): Promise<BudgetRecord[]>;
+};
+
+/** `Admin` for budgets. A search on this machine also says where it found them. */
+export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget'> & {
+  findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly place?: string }>;
+};
+
+/**
+ * Searches the running processes first, and then the state folder. A budget is changed where the last search found it.
+ * Every method rejects with a Problem that says what to do.
+ */
+export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetAdmin {
   const home = userStateFolder(terminal.env);
-  return {
-    find: async (search) => {
-      const running = (await findRunning(terminal, search, state)).filter(
-        ({ sidecar }) => pid === undefined || String(sidecar.pid) === pid,
+  const find = async (search: BudgetSearch): Promise<BudgetMatches> => {
+    const running = (await findRunning(terminal, search, state)).filter(
+      ({ sidecar }) => pid === undefined || String(sidecar.pid) === pid,
+    );
+    const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
+    if (named.length > 0) return atProcesses(named, terminal);
+    if (pid !== undefined)
+      throw new Problem(
+        'INVALID',
+        `no flyball run or serve with pid ${pid} has this budget: leave out --pid`,
       );
-      const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
-      if (named.length > 0) return atProcesses(named, terminal);
-      if (pid !== undefined)
-        throw new Problem(
-          'INVALID',
-          `no flyball run or serve with pid ${pid} has this budget: leave out --pid`,
-        );
-      const found = inFolder(state ?? home, search, terminal);
-      return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
+    const found = inFolder(state ?? home, search, terminal);
+    return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
+  };
+  let last: BudgetMatches | undefined;
+  return {
+    findBudgets: async (search) => {
+      last = await find(search);
+      return last;
     },
-    history: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
+    changeBudget: async (act) =>
+      last === undefined
+        ? { outcome: 'unknown' }
+        : ((await last.change(act))[0]?.result ?? { outcome: 'pending' }),
+    budgetHistory: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
   };
 }
 
@@ -85,11 +100,11 @@ async function findRunning(
   state: string | undefined,
 ): Promise<RunningBudgets[]> {
   const found = findLocalSidecars(env, state).map(async (sidecar) => {
-    const fetched = await getRawView(sidecar.origin, searchPath(search));
+    const fetched = await sendAction(sidecar.origin, 'findBudgets', search);
     checkAnswered(sidecar, fetched);
     if (fetched.kind !== 'answered') return [];
-    const folder = String(mapOf(fetched.body).folder);
-    return [{ ...toFound(fetched.body), sidecar, folder: folder && realPathOf(folder) }];
+    const { folder = '', ...budgets } = ROUTES.findBudgets.parseBody(fetched.body, search);
+    return [{ ...budgets, sidecar, folder: folder && realPathOf(folder) }];
   });
   return (await Promise.all(found))
     .flat()
@@ -113,7 +128,7 @@ function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): Budg
   }
   const { rules, buckets, folder, sidecar } = first;
   const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
-  return { rules, buckets, place, act: (acts) => actAt(having, acts, terminal) };
+  return { rules, buckets, place, change: (act) => actAt(having, [act], terminal) };
 }
 
 /** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
@@ -134,10 +149,11 @@ async function actAt(
     const sidecars = running
       .filter(({ rules }) => rules.includes(act.bucket.ruleId))
       .map(({ sidecar }) => sidecar);
-    const { answers, problems } = await postConfirmed(sidecars, actPath(act), { ...terminal, readLine }, 1);
+    const { toPath, parseBody } = ROUTES.changeBudget;
+    const { answers, problems } = await postConfirmed(sidecars, toPath(act), { ...terminal, readLine }, 1);
     if (answers.length === 0)
       throw new Problem('UNAVAILABLE', `it was not confirmed: ${problems.join('; ')}`);
-    records.push({ act, result: toResult(answers[0]) });
+    records.push({ act, result: parseBody(answers[0], act) });
   }
   return records;
 }
@@ -152,7 +168,7 @@ function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Te
   return {
     ...findBudgets([...newest.values()], () => saved, search),
     place: `in ${folder}`,
-    act: async (acts) => actInFile(folder, acts, terminal),
+    change: async (act) => actInFile(folder, [act], terminal),
   };
 }
 

@@ -1,16 +1,16 @@
 // `kubectl flyball`: Flyball for people who operate it in a cluster.
 
+import { ADMIN_COMMANDS } from '../admin-commands.ts';
+import { budget } from '../budget/command.ts';
 import type { Command, Program } from '../command/command.ts';
-import { clusterApprovals, clusterApprove, clusterDeny } from './approvals.ts';
 import { clusterAudit } from './audit.ts';
 import { clusterBackup } from './backup.ts';
-import { clusterBudget } from './budget.ts';
+import { inCluster } from './cluster-command.ts';
 import { clusterDoctor } from './doctor.ts';
 import { clusterExplain } from './explain.ts';
 import { clusterForget } from './forget.ts';
 import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
-import { clusterResume, clusterStop, clusterStops } from './stop.ts';
 import { clusterSuggest } from './suggest.ts';
 import { clusterTop } from './top.ts';
 import { clusterUninstall } from './uninstall.ts';
@@ -23,9 +23,8 @@ export const KUBECTL_FLYBALL: Program = {
   start: 'kubectl flyball doctor',
   commands: [
     ...[clusterDoctor, clusterTop, clusterExplain, clusterForget],
-    ...[clusterStop, clusterResume, clusterStops],
-    ...[clusterApprovals, clusterApprove, clusterDeny],
-    ...[clusterBudget, clusterUsage, clusterSuggest, clusterPage],
+    ...[...ADMIN_COMMANDS, budget].map(inCluster),
+    ...[clusterUsage, clusterSuggest, clusterPage],
     clusterBackup,
     ...[clusterInject, clusterUpgrade, clusterUninstall, clusterAudit],
   ] as unknown as readonly Command[],

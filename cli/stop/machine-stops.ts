@@ -1,10 +1,8 @@
-// The stores of stops for `stop`, `resume` and `stops`: the user's state folder, or a control plane.
+// The stops of this user on this machine: the stop file, and the running processes that guard their stops.
 
-import { replicaBody } from '../../admin/client.ts';
-import { getView, postAction } from '../../admin/view-client.ts';
-import { mapOf } from '../../core/common/plain-value.ts';
-import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
-import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
+import { type Admin, ROUTES } from '../../admin/admin.ts';
+import { sendAction } from '../../admin/client.ts';
+import { hasEffect, isSameTarget, parseActs, type StopAct } from '../../core/stop/stop-act.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
@@ -13,22 +11,10 @@ import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 
-/** Every method rejects with a Problem that says what to do. */
-export interface StopStore {
-  /** Where its stops apply, for messages. */
-  readonly reach: string;
-  /** Where its stops are stored, for messages. */
-  readonly place: string;
-  /** The stops that have not been lifted. Some may have expired. */
-  stops(): Promise<readonly StopAct[]>;
-  /** Every stop and resume, the oldest first. */
-  history(): Promise<readonly StopAct[]>;
-  /** Applies a stop or a resume. Resolves to false if a resume found nothing to lift. */
-  act(act: StopAct): Promise<boolean>;
-}
+export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
 
-/** The stops of this user on this machine. Throws a Problem if the user has no state folder. */
-export function machineStops(terminal: Terminal): StopStore {
+/** Throws a Problem if the user has no state folder. Every method rejects with a Problem that says what to do. */
+export function machineStops(terminal: Terminal): StopAdmin {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)
     throw new Problem(
@@ -52,25 +38,24 @@ export function machineStops(terminal: Terminal): StopStore {
     );
   };
   const stops = async (): Promise<StopAct[]> => replay(await history());
+  const resume = async (act: StopAct): Promise<boolean> => {
+    const holders = await findHolders(act, terminal);
+    const { answers, problems } = await postConfirmed(holders, ROUTES.resume.toPath(act), terminal);
+    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), act);
+    if (isLifted) await append(act);
+    if (problems.length > 0)
+      throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
+    return isLifted;
+  };
   return {
-    reach: 'for every flyball run, serve and mcp of this user on this machine',
-    place: 'on this machine (for a control plane give --control URL)',
     stops,
-    history,
-    act: async (act) => {
-      if (act.kind === 'stop') {
-        await append(act);
-        for (const { name } of await findHolders(act, terminal))
-          terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
-        return true;
-      }
-      const holders = await findHolders(act, terminal);
-      const { answers, problems } = await postConfirmed(holders, `/v1/resume?${toQuery(act)}`, terminal);
-      const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), act);
-      if (isLifted) await append(act);
-      if (problems.length > 0)
-        throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
-      return isLifted;
+    stopHistory: history,
+    stop: async (act) => {
+      if (act.kind === 'resume') return { outcome: (await resume(act)) ? 'done' : 'unchanged' };
+      await append(act);
+      for (const { name } of await findHolders(act, terminal))
+        terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
+      return { outcome: 'done' };
     },
   };
 }
@@ -82,42 +67,9 @@ async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSideca
   const isLoosened = ({ target, untilMs }: StopAct): boolean =>
     isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
-    const fetched = await getView(sidecar.origin, '/v1/stops');
+    const fetched = await sendAction(sidecar.origin, 'stops', undefined);
     if (act.kind === 'resume') checkAnswered(sidecar, fetched);
     return fetched.kind === 'answered' && parseActs(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();
-}
-
-function toQuery(act: StopAct): URLSearchParams {
-  return new URLSearchParams({ act: JSON.stringify(toActData(act)) });
-}
-
-/** The stops of a control plane, by the health address of one of its replicas. */
-export function controlStops(control: URL, { err }: Pick<Terminal, 'err'>): StopStore {
-  const list = async (path: string): Promise<StopAct[]> =>
-    parseActs(replicaBody(await getView(control, path), control, 'stops'));
-  return {
-    reach: 'for every sidecar of the control plane',
-    place: 'at the control plane',
-    stops: () => list('/v1/stops'),
-    history: () => list('/v1/stops/history'),
-    act: async (act) => {
-      const { outcome, unsaved } = mapOf(
-        replicaBody(await postAction(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
-      );
-      if (outcome === ('full' satisfies ActOutcome))
-        throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
-      if (outcome !== 'done' && outcome !== 'unchanged')
-        throw new Problem(
-          'UNAVAILABLE',
-          'the replica did not understand this: use the flyball of its version',
-        );
-      if (unsaved === true)
-        err(
-          'warning: etcd is full, so only this replica has the stop, and sends it to all sidecars. Until there is room, keep it running and make further stops there\n',
-        );
-      return outcome === 'done';
-    },
-  };
 }

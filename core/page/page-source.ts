@@ -1,11 +1,7 @@
-// The port through which the page reads state and acts. It is the same for one process and for a control plane.
+// What the page reads. It is the same for one process and for a control plane.
 
-import type { Approval, PersonAnswer } from '../approval/approval.ts';
-import type { AnswerOutcome } from '../approval/approval-list.ts';
-import type { BudgetAct, BudgetResult } from '../extra/budget-act.ts';
-import type { BudgetSearch, FoundBudgets } from '../extra/budget-search.ts';
+import type { Approval } from '../approval/approval.ts';
 import type { HistoryRecord } from '../extra/write-off.ts';
-import type { HistoryReader } from '../history/usage-history.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 import type { MostUsed } from '../view/limit-view.ts';
@@ -45,16 +41,3 @@ export type PastActs = {
   readonly budgets: readonly HistoryRecord[];
   readonly policies: readonly PolicyEdit[];
 };
-
-/** Checks no rights; the page does that. Each method rejects with a Problem if its store is unavailable. */
-export interface PageSource {
-  readonly history: HistoryReader;
-  state(): Promise<PageState>;
-  acts(): Promise<PastActs>;
-  /** unchanged: a resume found no stop with its target. full: there are too many others. */
-  stop(act: StopAct): Promise<'done' | 'unchanged' | 'full'>;
-  /** The first answer counts: an answered request keeps its answer, and the outcome is `unchanged`. */
-  answer(answer: PersonAnswer): Promise<AnswerOutcome>;
-  findBudgets(search: BudgetSearch): Promise<FoundBudgets>;
-  changeBudget(act: BudgetAct): Promise<BudgetResult>;
-}

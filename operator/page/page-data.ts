@@ -1,9 +1,9 @@
 // Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
-import type { PageSource } from '../../core/page/page-source.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
+import type { PageSource } from '../../page/server/page-source.ts';
 import { readUsage } from '../../wire/usage-message.ts';
-import { ReplicaHistory } from '../history/replica-history.ts';
+import type { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
@@ -22,8 +22,13 @@ export class PageData {
   readonly #limits: LimitExchange;
   #endAnswers: (() => void) | undefined;
 
-  constructor(replica: ShownReplica, shards: OwnedShards, options: ControlReplicaOptions) {
-    this.#history = new ReplicaHistory(options);
+  constructor(
+    replica: ShownReplica,
+    shards: OwnedShards,
+    history: ReplicaHistory,
+    options: ControlReplicaOptions,
+  ) {
+    this.#history = history;
     this.#limits = new LimitExchange({
       ...options,
       own: () => toAllLimits(shards),

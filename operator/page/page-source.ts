@@ -1,17 +1,14 @@
 // The queries and actions of the web page at a replica.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { PageSource, PageState } from '../../core/page/page-source.ts';
+import type { PageState } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { MostUsed } from '../../core/view/limit-view.ts';
+import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import type { ReplicaApprovals } from '../approvals/replica-approvals.ts';
-import { findSavedBudgets, type ReplicaBudgets } from '../budgets/budget-routes.ts';
+import type { ReplicaAdmin } from '../replica-admin.ts';
 import type { ReplicaState } from '../replica-state.ts';
-import type { ReplicaStops } from '../stops/replica-stops.ts';
-import { actAndLog } from '../stops/stop-routes.ts';
 import type { Store } from '../store/store.ts';
 import type { ActivityBoard } from './activity-board.ts';
 import type { LimitExchange } from './limit-exchange.ts';
@@ -19,16 +16,11 @@ import { readPolicyEdits } from './policy-edits.ts';
 import { toPolicyStops } from './policy-stops.ts';
 
 /** What the page needs of its replica. */
-export type ShownReplica = ReplicaBudgets & {
-  readonly state: ReplicaState;
-  readonly stops: ReplicaStops;
-  readonly approvals: Pick<ReplicaApprovals, 'keeper'>;
-};
+export type ShownReplica = { readonly state: ReplicaState; readonly admin: ReplicaAdmin };
 
 export type PageSourceParts = {
   readonly store: Store;
   readonly clock: Clock;
-  readonly log: Log;
   readonly history: HistoryReader;
   readonly board: ActivityBoard;
   readonly limits: LimitExchange;
@@ -41,9 +33,8 @@ const LIMITS_MS = 2_000;
 
 /** Creates the source. It does no work between requests. */
 export function createPageSource(replica: ShownReplica, parts: PageSourceParts): PageSource {
-  const { store, clock, log, history, board } = parts;
-  const { stops } = replica;
-  const { keeper } = replica.approvals;
+  const { store, clock, history, board } = parts;
+  const { admin } = replica;
   let kept: { readonly limits: Promise<MostUsed>; readonly atMs: number } | undefined;
   const forgetLimits = (): void => {
     kept = undefined;
@@ -51,7 +42,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
   const state = async (): Promise<PageState> => {
     if (kept === undefined || clock.nowMs() - kept.atMs >= LIMITS_MS)
       kept = { limits: parts.limits.read(), atMs: clock.nowMs() };
-    const [limits, acts, approvals] = await Promise.all([kept.limits, stops.stops(), keeper.list()]);
+    const [limits, acts, approvals] = await Promise.all([kept.limits, admin.stops(), admin.approvals()]);
     const { registry, ...sidecars } = replica.state;
     const revision = registry?.kind === 'current' ? registry.policies.revision : 0;
     const { agents } = board;
@@ -63,17 +54,17 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
     };
   };
   return {
-    ...{ history, state },
+    ...admin,
+    history,
+    state,
     acts: async () => ({
-      stops: await stops.history(),
-      answers: await keeper.history(),
-      budgets: await replica.budgets.history(),
+      stops: await admin.stopHistory(),
+      answers: await admin.approvalHistory(),
+      budgets: await admin.budgetHistory(),
       policies: await readPolicyEdits(store),
     }),
-    stop: (act) => actAndLog(stops, act, log),
-    answer: (answer) => keeper.answer(answer, true).finally(forgetLimits),
-    findBudgets: (search) => findSavedBudgets(replica.budgetRules, store, search),
-    changeBudget: (act) => replica.budgets.act(act).finally(forgetLimits),
+    answer: (answer, isOnlyFirst) => admin.answer(answer, isOnlyFirst).finally(forgetLimits),
+    changeBudget: (act) => admin.changeBudget(act).finally(forgetLimits),
   };
 }
 

@@ -1,8 +1,8 @@
 // Serves the page of a replica.
 
-import type { PageSource } from '../../core/page/page-source.ts';
 import type { PageAccess } from '../../page/server/access.ts';
 import { createPageServer } from '../../page/server/page-server.ts';
+import type { PageSource } from '../../page/server/page-source.ts';
 import { createClock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';

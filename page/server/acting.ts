@@ -1,9 +1,9 @@
 // The context, rights check and conflict error that all acts of the page share.
 
-import type { PageSource } from '../../core/page/page-source.ts';
 import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { PageSource } from './page-source.ts';
 
 /** `by` is the viewer's name as acts record it. */
 export type Acting = { readonly source: PageSource; readonly context: ViewerContext; readonly by: string };

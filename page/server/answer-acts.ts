@@ -31,7 +31,7 @@ export async function answer(
   const outcomes: AnswerOutcome[] = [];
   for (const { id, budget } of open) {
     const each = amount && String(toAmountOf(budget?.unit ?? 'Requests', Math.floor(amount / open.length)));
-    outcomes.push(await source.answer({ id, isYes: allow, by, amount: each || undefined }));
+    outcomes.push(await source.answer({ id, isYes: allow, by, amount: each || undefined }, true));
   }
   return toReply(acting, outcomes, allow);
 }

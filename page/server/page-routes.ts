@@ -2,7 +2,6 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
-import type { PageSource } from '../../core/page/page-source.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -24,6 +23,7 @@ import {
   parseStop,
 } from './page-input.ts';
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
+import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { checkOrigin, readBody } from './same-origin-request.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';

@@ -1,7 +1,6 @@
 // Serves the page and its data on a port of its own.
 
 import type { IncomingMessage } from 'node:http';
-import type { PageSource } from '../../core/page/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { closeServer } from '../../runtime/close-server.ts';
 import { listen } from '../../runtime/listen.ts';
@@ -13,6 +12,7 @@ import type { PageAccess } from './access.ts';
 import { createPageFiles } from './page-files.ts';
 import { type PageReply, sendReply, toProblemReply } from './page-reply.ts';
 import { PageRoutes, toUnknownRoute } from './page-routes.ts';
+import type { PageSource } from './page-source.ts';
 
 const DATA = '/v1/page/';
 const REQUEST_MS = 30_000;

@@ -14,7 +14,7 @@ import type {
   Overview,
   RowsReply,
 } from '../../core/page/page-api.ts';
-import type { PageSource, PageState, PastActs } from '../../core/page/page-source.ts';
+import type { PageState, PastActs } from '../../core/page/page-source.ts';
 import { Scene } from '../../core/page/scene.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
 import { UseTrend } from '../../core/page/use-trend.ts';
@@ -22,6 +22,7 @@ import { toNameKey, type ViewerContext } from '../../core/page/viewer-context.ts
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { AsyncCache, type Freshness } from './async-cache.ts';
+import type { PageSource } from './page-source.ts';
 import { keyOfReach, SpendReader } from './spend-reader.ts';
 
 const REUSE_MS = 1_000;

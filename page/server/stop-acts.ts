@@ -29,7 +29,7 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
       'EXHAUSTED',
       `This namespace has ${own.length} stops: resume one, or write the stop into a policy.`,
     );
-  if ((await source.stop(act)) === 'full')
+  if ((await source.stop(act)).outcome === 'full')
     throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(act.atMs) });
   return { message: `Stopped ${describeTarget(act.target)}.`, undo };
@@ -45,7 +45,7 @@ export async function resume(acting: Acting, id: string, second?: number): Promi
     throw toLate(acting, found.by, 'stopped it again', found.atMs);
   const { target } = found;
   const act = { target, by, atMs: context.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
-  if ((await source.stop({ ...act, kind: 'resume' })) !== 'done') throw await toGone(acting, id);
+  if ((await source.stop({ ...act, kind: 'resume' })).outcome !== 'done') throw await toGone(acting, id);
   const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
   return { message: `Resumed ${describeTarget(target)}.`, undo };
 }

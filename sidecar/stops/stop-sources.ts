@@ -5,21 +5,11 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import { GuardedStops } from '../../core/stop/guarded-stops.ts';
-import {
-  activeAt,
-  applyAct,
-  hasEffect,
-  isSameTarget,
-  parseAct,
-  type StopAct,
-  toActData,
-} from '../../core/stop/stop-act.ts';
+import { activeAt, applyAct, hasEffect, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { ActiveRules, StopSource } from '../call/active-rules.ts';
-import { parseJson } from '../protocol/json/json.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay, StopFile } from './stop-file.ts';
 
@@ -103,27 +93,18 @@ export class StopSources {
     lifecycle.onStop('stops', end, 0);
   }
 
-  /** `GET /v1/stops` lists the stops that a line in the file cannot lift here. `POST /v1/resume?act=JSON` lifts one. */
-  get routes(): PrivateRoutes {
-    return {
-      views: {
-        '/v1/stops': async () => {
-          await this.#readFile();
-          const guarded = this.#guarded === undefined ? [] : (this.#acts.get('machine') ?? []);
-          return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs()).map(toActData);
-        },
-      },
-      actions: {
-        '/v1/resume': async (query) => {
-          const act = parseAct(parseJson(Buffer.from(query.get('act') ?? '')));
-          if (act === undefined) return { outcome: 'invalid' };
-          this.#applyUnsaved({ ...act, kind: 'resume' });
-          this.#guarded?.lift(act.target);
-          this.#takeFile(this.#inFile);
-          return { outcome: 'done' };
-        },
-      },
-    };
+  /** The active stops that a line in the file cannot lift here. */
+  async listGuarded(): Promise<StopAct[]> {
+    await this.#readFile();
+    const guarded = this.#guarded === undefined ? [] : (this.#acts.get('machine') ?? []);
+    return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs());
+  }
+
+  /** Lifts the one of them that has this target. A person must have confirmed it. */
+  liftGuarded(act: StopAct): void {
+    this.#applyUnsaved({ ...act, kind: 'resume' });
+    this.#guarded?.lift(act.target);
+    this.#takeFile(this.#inFile);
   }
 
   /** Every act in the stop file as last read, oldest first. */

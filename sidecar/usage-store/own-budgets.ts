@@ -1,20 +1,14 @@
 // Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
 // runs.
 
-import { type BudgetAct, type BudgetResult, parseBudgetAct } from '../../core/extra/budget-act.ts';
-import {
-  type BudgetSearch,
-  type FoundBudgets,
-  findBudgets,
-  toSearch,
-} from '../../core/extra/budget-search.ts';
-import type { PrivateRoutes } from '../../runtime/health-server.ts';
+import type { BudgetAct, BudgetResult } from '../../core/extra/budget-act.ts';
+import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/extra/budget-search.ts';
+import type { HistoryRecord } from '../../core/extra/write-off.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OnEvent } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
-import { parseJson } from '../protocol/json/json.ts';
-import { appendBudgetHistory } from './budget-history.ts';
+import { appendBudgetHistory, readBudgetHistory } from './budget-history.ts';
 import type { PersistentUsage } from './persistent-usage.ts';
 
 export type OwnBudgetsOptions = {
@@ -50,34 +44,19 @@ export class OwnBudgets {
     return result;
   }
 
-  /**
-   * `GET /v1/budgets?limit=NAME&agent=...` returns `FoundBudgets` and the `folder` in which they are saved, '' for
-   * none.
-   * `POST /v1/budget?act=JSON` returns a `BudgetResult`, or the outcome `invalid`.
-   */
-  get routes(): PrivateRoutes {
-    return {
-      views: {
-        '/v1/budgets': (query) => ({
-          ...this.find(toSearch(query)),
-          folder: this.#options.kept.folder ?? '',
-        }),
-      },
-      actions: {
-        '/v1/budget': async (query) => {
-          const act = parseBudgetAct(parseJson(Buffer.from(query.get('act') ?? '')));
-          return act === undefined ? { outcome: 'invalid' } : this.act(act);
-        },
-      },
-    };
+  /** Every recorded change of this user's budgets. Throws the system's error. */
+  history(): readonly HistoryRecord[] {
+    const { recordFolder } = this.#options;
+    return recordFolder === undefined ? [] : readBudgetHistory(recordFolder);
   }
 
-  find(search: BudgetSearch): FoundBudgets {
+  /** `folder` is where they are saved, '' for nowhere. */
+  find(search: BudgetSearch): FoundBudgets & { readonly folder: string } {
     const { governor, kept } = this.#options;
     const rules = governor.views.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
     // Other runs may have keys that this one has never seen.
     const known = (id: string) => [...governor.views.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
     const ids = rules.map(({ id }) => id);
-    return findBudgets(ids, known, search);
+    return { ...findBudgets(ids, known, search), folder: kept.folder ?? '' };
   }
 }

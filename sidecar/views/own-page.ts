@@ -1,12 +1,12 @@
 // Serves the page of a standalone sidecar. This file is loaded only if the page is served.
 
-import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
+import type { Admin } from '../../admin/admin.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import type { PageSource } from '../../core/page/page-source.ts';
 import { isSameTarget } from '../../core/stop/stop-act.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
 import { createPageServer, type PageServer } from '../../page/server/page-server.ts';
+import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
@@ -14,20 +14,17 @@ import { createLoopbackAccess } from '../identity/loopback-access.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay } from '../stops/stop-file.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
-import { readBudgetHistory } from '../usage-store/budget-history.ts';
-import type { OwnBudgets } from '../usage-store/own-budgets.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
 /** `port`: 0 for any. `person`: the name under which acts are recorded. */
 export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
-  readonly parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'confirmation'>;
+  readonly parts: Pick<SidecarParts, 'log' | 'confirmation'>;
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
-  readonly approvals: { readonly keeper: ApprovalKeeper };
-  readonly budgets: OwnBudgets;
+  readonly admin: Admin;
   readonly edits: PolicyEdits;
   readonly history: HistoryReader;
   activity(): readonly AgentActivity[];
@@ -41,19 +38,20 @@ export function serveOwnPage({ port, person }: OwnPageOptions, page: OwnPagePart
 }
 
 function toSource(page: OwnPageParts): PageSource {
-  const { governor, stops, budgets, history } = page;
-  const { recordFolder } = page.parts;
-  const { keeper } = page.approvals;
+  const { governor, stops, admin, history } = page;
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
       const cause = `The state folder cannot be used (${error.code}): check its rights and the disk.`;
       throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
     });
   const readActs = async () => ({
-    ...{ stops: stops.machineActs, policies: page.edits.all, answers: await keeper.history() },
-    budgets: recordFolder === undefined ? [] : readBudgetHistory(recordFolder),
+    stops: await admin.stopHistory(),
+    policies: page.edits.all,
+    answers: await admin.approvalHistory(),
+    budgets: await admin.budgetHistory(),
   });
   return {
+    ...admin,
     history,
     state: async () => {
       const active = governor.active.stops;
@@ -65,13 +63,10 @@ function toSource(page: OwnPageParts): PageSource {
         ...{ ...toAllLimits(governor.views), revision: governor.active.policies.revision },
         ...{ sidecars: { connected: 1, silent: 0, behind: 0 }, stops: [...active, ...ofOthers] },
         agents: page.activity(),
-        approvals: (await keeper.list()).filter(({ state }) => state === 'open'),
+        approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
       };
     },
     acts: () => orProblem(readActs()),
-    stop: (act) => orProblem(stops.actConfirmed(act)).then(() => 'done'),
-    answer: (answer) => keeper.answer(answer, true),
-    findBudgets: async (search) => budgets.find(search),
-    changeBudget: async (act) => budgets.act(act),
+    stop: (act) => orProblem(admin.stop(act)),
   };
 }

@@ -1,10 +1,8 @@
 // Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
 
-import { approvalRoutes } from '../../../admin/admin.ts';
 import { ApprovalKeeper, type ApprovalService, type KeeperParts } from '../../../admin/approval-keeper.ts';
 import type { Question } from '../../../core/approval/approval.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { PrivateRoutes } from '../../../runtime/health-server.ts';
 import type { Metrics } from '../../metrics.ts';
 import type { SidecarParts } from '../../sidecar-parts.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';
@@ -15,12 +13,12 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly metrics: Metrics;
 };
 
-/** Under a control plane `routes` is empty, because requests are not answered at a sidecar. */
+/** Under a control plane `keeper` stays empty, because requests are not answered at a sidecar. */
 export function openApprovals(
   parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'onEvent' | 'team'>,
   { clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalService | undefined,
-): { readonly parked: ParkedCalls; readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
+): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({
     clock,
     books: new LocalApprovalStore(parts.recordFolder, parts.log),
@@ -39,5 +37,5 @@ export function openApprovals(
     parts.onEvent({ kind: 'approval-asked', asked: { ...toAsked(question), shown: '', id } });
   });
   metrics.parkedCalls.observe((set) => set({}, parked.size));
-  return { parked, keeper: own, routes: control === undefined ? approvalRoutes(own) : {} };
+  return { parked, keeper: own };
 }

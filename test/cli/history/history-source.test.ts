@@ -1,10 +1,10 @@
 // The error messages if a process does not return its usage history.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { adminRoutes } from '../../../admin/admin.ts';
 import { controlHistory, sidecarHistory } from '../../../cli/history/history-source.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
-import { historyRoutes } from '../../../history/history-routes.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createHealthServer } from '../../../runtime/health-server.ts';
 import { Problem } from '../../../runtime/problem.ts';
@@ -15,7 +15,7 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   const server = await createHealthServer({
     ...{ host: '127.0.0.1', port: 0, readiness: () => [], scrape: async () => '' },
     ...{ clock: createClock(), onError: () => undefined },
-    ...historyRoutes({ query, revisions: async () => [] }),
+    ...adminRoutes({ usage: query }),
   });
   onTestFinished(() => server.close(0));
   return new URL(`http://127.0.0.1:${server.port}`);

@@ -2,7 +2,7 @@
 
 import { appendFileSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { controlStops } from '../../../cli/stop/machine-stops.ts';
+import { adminClient } from '../../../admin/client.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -108,7 +108,7 @@ it.each([
   [404, 'upgrade it'],
 ])('a replica that answers %i is not said to be away', async (status, says) => {
   const replica = await serve((_, response) => response.writeHead(status).end());
-  await expect(controlStops(replica, { err: () => undefined }).stops()).rejects.toThrow(says);
+  await expect(adminClient(replica).stops()).rejects.toThrow(says);
 });
 
 it.each([

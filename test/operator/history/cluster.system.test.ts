@@ -1,8 +1,8 @@
 // Real sidecars, two processes of `flyball control` and a real etcd, judged by the books of the mock provider.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { ROUTES } from '../../../admin/admin.ts';
 import type { HistoryRow } from '../../../core/history/usage-history.ts';
-import { toHistoryPath } from '../../../history/history-routes.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
 import { unpack } from '../../../operator/history/packed.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
@@ -35,7 +35,7 @@ async function startReplica(words: readonly string[], relay: Relay): Promise<Rep
   const [, health] = /metrics on (\S+)\/metrics/.exec(await said('/metrics\n')) ?? [];
   const port = Number(words[words.indexOf('--listen') + 1]?.split(':')[1]);
   relay.lead(port);
-  const path = toHistoryPath({ ...EVER, by: ['namespace'] });
+  const path = ROUTES.usage.toPath({ ...EVER, by: ['namespace'] });
   const rows = async (): Promise<HistoryRow[]> => {
     const response = await fetch(health + path);
     return response.ok ? sorted((await response.json()) as HistoryRow[]) : [];

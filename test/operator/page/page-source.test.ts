@@ -83,7 +83,9 @@ describe('the state of the page', () => {
     const selected = named('some', '  selector: {matchLabels: {team: a}}\n  stops: [{allCalls: true}]\n');
     const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
     const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
-    expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toBe('done');
+    expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toEqual({
+      outcome: 'done',
+    });
     await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
     const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
     expect(stops.map(({ target }) => target)).toEqual([
@@ -143,7 +145,9 @@ describe('the acts of the page', () => {
     const { id } = await client.hear('approvalReply');
     expect((await pageSource.state()).approvals).toMatchObject([{ id }]);
     await pageSource.answer({ id, isYes: true, by: 'ann' });
-    expect(await pageSource.answer({ id, isYes: false, by: 'ben' })).toMatchObject({ outcome: 'unchanged' });
+    expect(await pageSource.answer({ id, isYes: false, by: 'ben' }, true)).toMatchObject({
+      outcome: 'unchanged',
+    });
     expect((await pageSource.acts()).answers).toMatchObject([{ by: 'ann' }]);
   });
 

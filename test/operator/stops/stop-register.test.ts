@@ -1,7 +1,9 @@
 // Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { controlStops } from '../../../cli/stop/machine-stops.ts';
+import { adminClient } from '../../../admin/client.ts';
+import { applyStop } from '../../../cli/stop/commands.ts';
+import type { StopAct } from '../../../core/stop/stop-act.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
@@ -29,8 +31,11 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-const keeperAt = ({ healthPort }: WorldReplica, warnings: string[] = []) =>
-  controlStops(new URL(`http://127.0.0.1:${healthPort}`), { err: (text) => void warnings.push(text) });
+function keeperAt({ healthPort }: WorldReplica, warnings: string[] = []) {
+  const admin = adminClient(new URL(`http://127.0.0.1:${healthPort}`));
+  const act = (given: StopAct) => applyStop(admin, given, { err: (text) => void warnings.push(text) });
+  return { stops: admin.stops, history: admin.stopHistory, act };
+}
 const untilStatus = (sidecar: Governed, status: number) =>
   until(
     () => call(sidecar),

@@ -1,5 +1,6 @@
 // What the page reads and changes, in plain lists. Stops and answers follow the laws of core.
 
+import type { StopResult } from '../../../admin/admin.ts';
 import type { Approval, PersonAnswer } from '../../../core/approval/approval.ts';
 import { type AnswerOutcome, answer } from '../../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../../core/approval/budget-question.ts';
@@ -7,10 +8,11 @@ import type { BudgetAct, BudgetRecord, BudgetResult } from '../../../core/extra/
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/extra/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
-import type { PageSource, PageState, PastActs } from '../../../core/page/page-source.ts';
+import type { PageState, PastActs } from '../../../core/page/page-source.ts';
 import { toAmountOf } from '../../../core/policy/value/amount.ts';
 import { activeAt, applyAct, hasEffect, type StopAct } from '../../../core/stop/stop-act.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
+import type { PageSource } from '../../../page/server/page-source.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { bucketOf, type Scene, type SceneLimit } from './scenes.ts';
 
@@ -46,10 +48,10 @@ export class ScriptedSource implements PageSource {
     return { stops: this.stops, answers: this.answers, budgets: this.budgets, policies: this.scene.edits };
   }
 
-  async stop(act: StopAct): Promise<'done' | 'unchanged'> {
-    if (!hasEffect(this.activeStops(), act)) return 'unchanged';
+  async stop(act: StopAct): Promise<StopResult> {
+    if (!hasEffect(this.activeStops(), act)) return { outcome: 'unchanged' };
     this.stops.push(act);
-    return 'done';
+    return { outcome: 'done' };
   }
 
   async answer(said: PersonAnswer): Promise<AnswerOutcome> {

@@ -5,10 +5,11 @@ import { answer } from '../../../core/approval/approval-list.ts';
 import type { BudgetAct } from '../../../core/extra/budget-act.ts';
 import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';
-import type { PageSource, PageState, PastActs } from '../../../core/page/page-source.ts';
+import type { PageState, PastActs } from '../../../core/page/page-source.ts';
 import { applyAct, type StopAct } from '../../../core/stop/stop-act.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
 import { createPageServer } from '../../../page/server/page-server.ts';
+import type { PageSource } from '../../../page/server/page-source.ts';
 import { NOW, stateOf } from '../../core/page/samples.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -89,7 +90,7 @@ export async function startPage(
     stop: async (act) => {
       acts.stops.push(act);
       world.state = { ...world.state, stops: applyAct(world.state.stops as StopAct[], act) };
-      return 'done';
+      return { outcome: 'done' };
     },
     answer: async (said) => {
       const { book, result, answered } = answer(world.state.approvals, said, clock.wallMs());

@@ -1,7 +1,7 @@
 // A person and a bank around sidecars whose policies ask. What a test starts here ends with the test.
 
 import { onTestFinished } from 'vitest';
-import { toAnswerPath } from '../../../admin/admin.ts';
+import { ROUTES } from '../../../admin/admin.ts';
 import type { Approval } from '../../../core/approval/approval.ts';
 import { ControlWorld, type StartOptions } from '../../operator/control-world.ts';
 import { type Governed, type GovernedOptions, policyOf } from '../governed.ts';
@@ -36,7 +36,7 @@ export function personAt(origin: string) {
   const next = async (): Promise<Approval> =>
     (await until(async () => (await list()).find(({ state }) => state === 'open'), Boolean)) as Approval;
   const answer = (id: string, isYes: boolean, amount?: string, code = CODE): Promise<Response> =>
-    fetch(origin + toAnswerPath({ id, isYes, amount, by: 'bob' }), {
+    fetch(origin + ROUTES.answer.toPath({ id, isYes, amount, by: 'bob' }), {
       method: 'POST',
       headers: { 'flyball-code': code },
     });

@@ -1,0 +1,7 @@
+// The commands that `flyball` and `kubectl flyball` both have, in the order of the help. `budget` is one too, but is
+// listed by each program, so that the others do not load SQLite.
+
+import { approvals, approve, deny } from './approvals/commands.ts';
+import { resume, stop, stops } from './stop/commands.ts';
+
+export const ADMIN_COMMANDS = [stop, resume, stops, approvals, approve, deny];

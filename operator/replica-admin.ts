@@ -1,0 +1,60 @@
+// What people do at a control plane, through any of its replicas.
+
+import type { Admin } from '../admin/admin.ts';
+import type { ApprovalKeeper } from '../admin/approval-keeper.ts';
+import { findBudgets, isNamed } from '../core/extra/budget-search.ts';
+import type { HistoryReader } from '../core/history/usage-history.ts';
+import { shardOf } from '../core/lease/protocol/shard.ts';
+import type { LimitRule } from '../core/policy/plan.ts';
+import type { BudgetRegister } from './budgets/budget-register.ts';
+import type { ControlReplicaOptions } from './replica-options.ts';
+import { readSavedUse } from './shards/use-table.ts';
+import type { ReplicaStops } from './stops/replica-stops.ts';
+
+/** A replica needs no confirmation code, so `stop` also lifts stops. Methods reject with the Problems of the store. */
+export type ReplicaAdmin = Omit<Admin, 'resume'>;
+
+type Stores = {
+  readonly stops: ReplicaStops;
+  readonly approvals: { readonly keeper: ApprovalKeeper };
+  readonly budgets: BudgetRegister;
+  readonly budgetRules: readonly LimitRule[];
+};
+
+/** Reads `budgetRules` again for each search. */
+export function createReplicaAdmin(
+  replica: Stores,
+  history: HistoryReader,
+  { store, log }: Pick<ControlReplicaOptions, 'store' | 'log'>,
+): ReplicaAdmin {
+  const { stops, budgets } = replica;
+  const { keeper } = replica.approvals;
+  return {
+    stops: () => stops.stops(),
+    stopHistory: () => stops.history(),
+    stop: async (act) => {
+      const outcome = await stops.act(act);
+      if (outcome === 'done')
+        log.warn('stops have changed', {
+          command: act.kind,
+          name: act.by,
+          value: JSON.stringify(act.target),
+        });
+      return stops.isUnsaved(act) ? { outcome, unsaved: true } : { outcome };
+    },
+    approvals: () => keeper.list(),
+    approvalHistory: () => keeper.history(),
+    answer: (answer, isOnlyFirst) => keeper.answer(answer, isOnlyFirst),
+    findBudgets: async (search) => {
+      const rules = replica.budgetRules;
+      const shards = new Set(rules.filter(({ id }) => isNamed(id, search.limit)).map(shardOf));
+      // Nothing is granted before it is saved, so every used key is in the store.
+      const saved = (await Promise.all([...shards].map((shard) => readSavedUse(store, shard)))).flat();
+      const ids = rules.map(({ id }) => id);
+      return findBudgets(ids, () => saved, search);
+    },
+    budgetHistory: () => budgets.history(),
+    changeBudget: (act) => budgets.act(act),
+    usage: (query) => history.query(query),
+  };
+}
