@@ -1,5 +1,5 @@
 // The commands that `flyball` and `kubectl flyball` both have, in the order of the help. `budget` is one too, but is
-// listed by each program, so that the others do not load SQLite.
+// listed by each program: `flyball` has other commands between these and it.
 
 import { approvals, approve, deny } from './approvals/commands.ts';
 import { resume, stop, stops } from './stop/commands.ts';

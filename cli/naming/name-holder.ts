@@ -8,7 +8,7 @@ import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActs, type StopAct } from '../../core/stop/stop-act.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import { listAgentUse } from '../../sidecar/usage-store/agent-use.ts';
-import { folderHistory, type HistorySource, sidecarHistory } from '../history/history-source.ts';
+import type { HistorySource } from '../history/history-source.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { readFiles } from '../policy/policy-files.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
@@ -46,6 +46,7 @@ export async function findOwnHolder(places: NamePlaces, change: NameChange): Pro
   if (policy !== undefined) return policy;
   if (isOldStopped) return A_STOP;
   if (useFolder === undefined || hasOwnName) return undefined;
+  const { folderHistory } = await loadHistory();
   const isUsed =
     listAgentUse(useFolder, change.from).length > 0 ||
     (await hasCalls(folderHistory(useFolder), change.from));
@@ -63,6 +64,7 @@ export async function findJoinedHolder(base: URL, { from, to }: NameChange): Pro
   if (wanted.kind === 'rejected') return { kind: 'rule', what: '--agents of flyball serve' };
   const isNamed = old.kind === 'answered' ? mapOf(old.body).isNamedByPolicy : undefined;
   if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
+  const { sidecarHistory } = await loadHistory();
   const [acts, history] = [parseActs(stops.body), sidecarHistory(base)];
   if (isStopped(acts, from)) return A_STOP;
   if (isStopped(acts, to) && (await hasCalls(history, to))) return undefined;
@@ -85,6 +87,9 @@ async function findPolicy(paths: readonly string[], agent: string): Promise<Name
 function isStopped(stops: readonly StopAct[], agent: string): boolean {
   return activeAt(stops, Date.now()).some(({ target }) => stopsAgent(target, agent));
 }
+
+/** Loaded late: only the first run of a script and a joined run read the history. */
+const loadHistory = () => import('../history/history-source.ts');
 
 async function hasCalls(history: HistorySource, agent: string): Promise<boolean> {
   const rows = await history.query({ fromMs: 0, toMs: Date.now() + 1, by: [], where: { agent: [agent] } });
