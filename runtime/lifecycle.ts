@@ -22,6 +22,12 @@ export interface Lifecycle {
   stop(graceMs: number): Promise<readonly StopFailure[]>;
 }
 
+/** The clock and lifecycle that all components share. Components stop in the reverse order of their start. */
+export type ProcessContext = { readonly clock: Clock; readonly lifecycle: Lifecycle };
+
+/** The shutdown time for components that only have to flush their data. */
+export const CLOSE_GRACE_MS = 2_000;
+
 type Part = { readonly name: string; readonly stop: () => void | Promise<void>; readonly graceMs: number };
 
 export function createLifecycle(clock: Clock): Lifecycle {

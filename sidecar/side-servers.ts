@@ -2,11 +2,12 @@
 
 import { resolve } from 'node:path';
 import { createHealthServer } from '../runtime/health-server.ts';
-import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../runtime/lifecycle.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
 import type { Governor } from './call/governor.ts';
 import type { Others } from './capture/capture-port.ts';
+import type { Captured } from './capture/captured.ts';
 import type { ControlPlane } from './control/control-plane.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
@@ -14,7 +15,7 @@ import { takeOverAfter } from './http1/socket-reads.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { type AdminStores, createSidecarAdmin } from './sidecar-admin.ts';
-import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import type { SidecarParts } from './sidecar-parts.ts';
 import type { UpstreamTable } from './upstream/upstream-table.ts';
 import type { PersistentUsage } from './usage-store/persistent-usage.ts';
 import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';

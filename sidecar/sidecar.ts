@@ -4,9 +4,15 @@ import { resolve } from 'node:path';
 import { type Clock, createClock } from '../runtime/clock.ts';
 import { watchClock } from '../runtime/clock-watch.ts';
 import { observeProcess } from '../runtime/instruments.ts';
-import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
+import {
+  CLOSE_GRACE_MS,
+  createLifecycle,
+  type Lifecycle,
+  type ProcessContext,
+} from '../runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from './call/decision-id.ts';
+import type { Captured } from './capture/captured.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { OpenSockets } from './http-proxy/socket-front-end.ts';
@@ -26,7 +32,7 @@ import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toPersonRoutes } from './sidecar-admin.ts';
-import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import type { SidecarParts } from './sidecar-parts.ts';
 import { openTools } from './tool-protocols.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { openPersistentUsage } from './usage-store/persistent-usage.ts';

@@ -1,6 +1,6 @@
 // Sets a command up for capture, and tells the user what is captured and what is not.
 
-import type { Captured } from '../../sidecar/sidecar-parts.ts';
+import type { Captured } from '../../sidecar/capture/captured.ts';
 import { type CaptureEnvironment, withCapture } from './capture-environment.ts';
 
 /** `note` and `warnings` are whole lines, or ''. */

@@ -3,8 +3,8 @@
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
+import type { Captured } from '../../sidecar/capture/captured.ts';
 import { writeHookFolder } from '../../sidecar/capture/hook-folder.ts';
-import type { Captured } from '../../sidecar/sidecar-parts.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import {
   HOOK_FOLDER_PREFIX,

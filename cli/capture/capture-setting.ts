@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
 import { oneOf } from '../../runtime/setting-parsers.ts';
-import type { CaptureWish } from '../../sidecar/sidecar-parts.ts';
+import type { CaptureWish } from '../../sidecar/capture/captured.ts';
 import { ROOT_VARIABLES } from '../../wire/capture-variables.ts';
 
 export const CAPTURE = {

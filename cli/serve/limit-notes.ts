@@ -1,8 +1,8 @@
 // Terminal messages about held and denied calls: at most one line a minute for each limit and each restricted tool.
 
 import { limitName } from '../../core/denial/violation.ts';
+import type { LimitedCall } from '../../sidecar/events.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
-import type { LimitedCall } from '../../sidecar/records/call-recorder.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 import type { KeptDecisions } from './kept-decisions.ts';

@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { HttpResponse } from '../../sidecar/protocol/protocol.ts';
+import type { CallRecords } from '../../sidecar/records/call-records.ts';
 import { toJsonResponse } from '../../sidecar/response/send-response.ts';
-import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { UsageView } from '../../sidecar/views/own-views.ts';
 import type { MemberTotals } from './member-totals.ts';
 
@@ -20,7 +20,11 @@ const NOT_FOUND = {
   detail: 'No decision of yours with this id is remembered.',
 };
 
-export function createMemberViews(sidecar: Sidecar, totals: MemberTotals, usualAgent: string): MemberViews {
+export function createMemberViews(
+  sidecar: Pick<CallRecords, 'usage' | 'decision'>,
+  totals: MemberTotals,
+  usualAgent: string,
+): MemberViews {
   // Totals begin again after a restart. By this name a run knows not to subtract the earlier ones.
   const pod = `team-${randomBytes(8).toString('hex')}`;
   return {

@@ -14,7 +14,7 @@ import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../http1/head.ts';
 import { type OpenSocket, takeOverAfter } from '../http1/socket-reads.ts';
-import type { CaptureCertificates } from '../sidecar-parts.ts';
+import type { CaptureCertificates } from './captured.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
 import { type CapturedRequests, FOR_PROXY } from './captured-requests.ts';
 

@@ -2,7 +2,7 @@
 // add 300 ms and 24 MiB to each run. The profile is what Python, Go, rustls, Java, Node and curl all accept.
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
-import type { CaptureCertificates } from '../sidecar-parts.ts';
+import type { CaptureCertificates } from './captured.ts';
 
 const DAY_MS = 86_400_000;
 

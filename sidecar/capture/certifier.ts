@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { CaptureWish } from '../sidecar-parts.ts';
+import type { CaptureWish } from './captured.ts';
 
 /** The bundled certificate-process.ts. */
 const PROGRAM = join(import.meta.dirname, 'certificate-process.js');

@@ -3,7 +3,7 @@
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleFile, type TrustVariable } from '../../wire/capture-variables.ts';
-import type { Captured } from '../sidecar-parts.ts';
+import type { Captured } from './captured.ts';
 
 const HOOKS = ['preload.cjs', 'commonjs-entry.cjs', 'sitecustomize.py'];
 

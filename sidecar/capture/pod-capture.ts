@@ -14,9 +14,9 @@ import {
   tunnelVariables,
 } from '../../wire/capture-variables.ts';
 import { CAPTURE_PORT } from '../../wire/ports.ts';
-import type { CaptureCertificates, Captured } from '../sidecar-parts.ts';
 import { isMissing, replaceFile } from '../state-file/replace-file.ts';
 import type { PodCas } from '../upstream/pod-cas.ts';
+import type { CaptureCertificates, Captured } from './captured.ts';
 import { createCertificates } from './certificates.ts';
 import { writeHookFolder } from './hook-folder.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';

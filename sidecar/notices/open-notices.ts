@@ -12,10 +12,11 @@ import { hasReceivers } from '../../wire/notices/notice-settings.ts';
 import { SentInMemory } from '../../wire/notices/sent-notices.ts';
 import type { Governor } from '../call/governor.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
+import type { HostProgram } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import type { SidecarParts } from '../sidecar-parts.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
+import type { BudgetFolder } from '../usage-store/persistent-usage.ts';
 import { SentFiles } from './sent-files.ts';
 
 type Context = {
@@ -30,7 +31,7 @@ type Context = {
 /** Returns the function that takes runaway reports. Undefined if notices have no receiver. */
 export function openNotices(
   settings: SidecarSettings,
-  { budgets, recordFolder, workload, log }: SidecarParts,
+  { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
   { clock, lifecycle, metrics, governor, stops, control }: Context,
 ): ((report: RunawayReport) => void) | undefined {
   observeBudgetUse(metrics, governor.views, ({ shared }) => control === undefined || !shared);

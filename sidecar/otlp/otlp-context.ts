@@ -5,11 +5,11 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Telemetry } from '../../runtime/telemetry.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { Governor } from '../call/governor.ts';
+import type { HostProgram } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import type { CallRecords } from '../records/call-records.ts';
-import type { SidecarParts } from '../sidecar-parts.ts';
 
-export type OtlpParts = Pick<SidecarParts, 'version' | 'workload' | 'log' | 'providers'>;
+export type OtlpParts = Pick<HostProgram, 'version' | 'workload' | 'log' | 'providers'>;
 
 export type OtlpContext = {
   readonly clock: Clock;

@@ -1,11 +1,12 @@
 // Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
 // belong to any program.
 
+import { CLOSE_GRACE_MS, type ProcessContext } from '../../runtime/lifecycle.ts';
 import { CLIENTS } from '../../wire/clients.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
+import type { HostProgram } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from '../sidecar-parts.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';
 import { toPodRoutes } from './destinations.ts';
@@ -33,7 +34,7 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 /** Call it before the process opens any connection. Undefined outside a pod. */
 export function openPastWatch(
   settings: Pick<SidecarSettings, 'podState' | 'containers'>,
-  { providers, log }: Pick<SidecarParts, 'providers' | 'log'>,
+  { providers, log }: Pick<HostProgram, 'providers' | 'log'>,
   { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
 ): OpenedPastWatch | undefined {
   const { podState } = settings;

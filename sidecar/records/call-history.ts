@@ -2,15 +2,13 @@
 
 import type { Call } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
-import { type PolicyName, policyLabel } from '../../core/denial/denial.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import { HourSums } from '../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
 import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../call/call-observer.ts';
 import type { OpenCount } from '../call/open-calls.ts';
+import type { Binding } from '../events.ts';
 import { LastMinute, type MinuteUse } from './last-minute.ts';
-
-/** The limit that decided a call, or only the policy if no limit did. */
-export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
 type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
 

@@ -19,32 +19,15 @@ import {
   type SettledCall,
 } from '../call/call-observer.ts';
 import type { Waited } from '../call/waited.ts';
+import type { Binding, LimitedCall } from '../events.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
-import type { Binding, CallHistory } from './call-history.ts';
+import type { CallHistory } from './call-history.ts';
 import type { DecisionLogger } from './decision-log.ts';
 import { HostLabels } from './host-labels.ts';
 import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
-
-/** A call that was held, denied or given another model, or that a Shadow policy would have treated so. */
-export type LimitedCall = {
-  /** The id of the decision. */
-  readonly id: string;
-  readonly wallMs: number;
-  readonly agent: string;
-  readonly tool: string;
-  readonly outcome: DecisionOutcome;
-  /** Undefined if the call was allowed. */
-  readonly reason: Reason | undefined;
-  /** The limit or policy that decided. Undefined if no policy did. */
-  readonly binding: Binding | undefined;
-  /** The wait that the denial asked of the caller; 0 = none. */
-  readonly waitMs: number;
-  readonly heldMs: number;
-  readonly modelChange?: ModelChange | undefined;
-};
 
 /** The destinations that the recorder writes to, and the state that it reads. */
 export type RecorderContext = {

@@ -3,18 +3,17 @@
 import type { HourSums } from '../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import type { Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { LogLevel } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import { createReopeningWriter } from '../../runtime/reopening-writer.ts';
 import { STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
+import type { OnEvent } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import { CallHistory } from './call-history.ts';
-import { CallRecorder, type LimitedCall, type RecorderContext } from './call-recorder.ts';
+import { CallRecorder, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
 import { type HistoryStorage, startHistorySaver } from './history-saver.ts';
 import type { MinuteUse } from './last-minute.ts';
@@ -22,14 +21,6 @@ import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
 const DECISION_LOG_FLUSH_MS = 200;
-
-export type RecordsEvent =
-  /** A bucket has reached a band of `warnAt`. Once per band. */
-  | { readonly kind: 'limit-warning'; readonly warning: Warning }
-  /** A call was not allowed at once, or a Shadow policy would have limited it. */
-  | { readonly kind: 'call-limited'; readonly call: LimitedCall }
-  /** A file cannot be written any more, or budgets are saved again. */
-  | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel };
 
 /** The recorder, and read access to its records. Reads include events that were still pending. */
 export type CallRecords = {
@@ -63,7 +54,7 @@ export type CallRecordsContext = {
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
   readonly allowed: RecorderContext['allowed'];
-  readonly onEvent: (event: RecordsEvent) => void;
+  readonly onEvent: OnEvent;
 };
 
 /** Opens the records. The lifecycle flushes and closes them. */

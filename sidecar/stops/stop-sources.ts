@@ -10,11 +10,11 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { ActiveRules, StopSource } from '../call/active-rules.ts';
-import type { SidecarParts } from '../sidecar-parts.ts';
+import type { HostProgram } from '../events.ts';
 import { replay, StopFile } from './stop-file.ts';
 
 type StopParts = Pick<
-  SidecarParts,
+  HostProgram,
   'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'onEvent' | 'confirmation'
 >;
 

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { WorkerId } from '../../core/task/task.ts';
 import { SWEEP_MS, type TaskStore } from '../../core/task/task-store.ts';
-import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import { CLOSE_GRACE_MS, type Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
@@ -18,7 +18,6 @@ export type OpenedTasks = {
 };
 
 /** Time for the last writes and webhooks. */
-const CLOSE_GRACE_MS = 2_000;
 
 /** Bounded because the URL is stored with each task. */
 const MAX_URL_LENGTH = 512;

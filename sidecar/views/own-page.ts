@@ -10,8 +10,8 @@ import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
+import type { HostProgram } from '../events.ts';
 import { createLoopbackAccess } from '../identity/loopback-access.ts';
-import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay } from '../stops/stop-file.ts';
 import type { StopSources } from '../stops/stop-sources.ts';
 import type { PolicyEdits } from './policy-edits.ts';
@@ -20,7 +20,7 @@ import type { PolicyEdits } from './policy-edits.ts';
 export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
-  readonly parts: Pick<SidecarParts, 'log' | 'confirmation'>;
+  readonly parts: Pick<HostProgram, 'log' | 'confirmation'>;
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;

@@ -3,8 +3,8 @@
 import { ApprovalKeeper, type ApprovalService, type KeeperParts } from '../../../admin/approval-keeper.ts';
 import type { Question } from '../../../core/approval/approval.ts';
 import type { Clock } from '../../../runtime/clock.ts';
+import type { HostProgram } from '../../events.ts';
 import type { Metrics } from '../../metrics.ts';
-import type { SidecarParts } from '../../sidecar-parts.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';
 import { ParkedCalls } from './parked-calls.ts';
 
@@ -15,7 +15,7 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
 
 /** Under a control plane `keeper` stays empty, because requests are not answered at a sidecar. */
 export function openApprovals(
-  parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'onEvent' | 'team'>,
+  parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly team?: object | undefined },
   { clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalService | undefined,
 ): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper } {

@@ -1,0 +1,25 @@
+// What a program asks of capture, and what it gets.
+
+/** In PEM. `key` is that of `cert`. */
+export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
+
+/** Which calls that ignore the base URLs are captured: see docs/capture.md. */
+export type CaptureWish = {
+  readonly mode: 'hooks' | 'all';
+  /** Resolves to the certificates for these DNS names. */
+  certify(names: readonly string[]): Promise<CaptureCertificates>;
+};
+
+/** What leads an agent's connections to the sidecar. */
+export type Captured = {
+  readonly mode: CaptureWish['mode'];
+  readonly port: number;
+  /** In PEM. */
+  readonly ca: string;
+  /** The DNS names whose TLS is opened. One may begin with `*.`. */
+  readonly names: readonly string[];
+  /** Each `HOST:PORT` whose connections belong at `port`. */
+  readonly addresses: readonly string[];
+  /** Whether the upstream `gemini` is at Google's own host. */
+  readonly isGeminiUsual: boolean;
+};
