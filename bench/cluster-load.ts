@@ -33,7 +33,8 @@ export async function readMemory(
 /** Creates `count` policies in the agents' namespace. The policies select no agent. */
 export async function createPolicies(flyball: Installation, count: number): Promise<void> {
   const policies = Array.from({ length: count }, (_, i) => ({
-    ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
+    apiVersion: 'flyball.dev/v1alpha1',
+    kind: 'RateLimitPolicy',
     metadata: { name: `many-${i}`, namespace: 'agents' },
     spec: {
       selector: { matchLabels: { app: `app-${i}` } },

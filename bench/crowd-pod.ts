@@ -34,7 +34,9 @@ async function createPod(name: string): Promise<string> {
     method: 'POST',
     path: `${core}/pods`,
     body: {
-      ...{ apiVersion: 'v1', kind: 'Pod', metadata: { name, labels: { app: 'crowd' } } },
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { name, labels: { app: 'crowd' } },
       spec: {
         schedulingGates: [{ name: 'flyball.dev/never' }],
         containers: [{ name: 'agent', image: 'example.com/agent:1' }],
@@ -45,7 +47,8 @@ async function createPod(name: string): Promise<string> {
     method: 'POST',
     path: `${core}/serviceaccounts/default/token`,
     body: {
-      ...{ apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest' },
+      apiVersion: 'authentication.k8s.io/v1',
+      kind: 'TokenRequest',
       spec: {
         audiences: [TOKEN_AUDIENCE],
         boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name, uid: mapOf(pod.metadata).uid },

@@ -31,9 +31,23 @@ const BOUNDS = { ...DECIDER_BOUNDS, maxBuckets: 64, maxKeysPerAgent: 64, maxChai
 const LABELS = { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: 'default' } };
 
 const CALL: Call = {
-  ...{ kind: 'LLM', tenant: 'default', agent: 'agent', agentListed: true, user: 'u0', userVerified: false },
-  ...{ session: 's', tool: 't', toolNames: ['t'], model: 'm', upstream: 'x', pod: 'p', method: '', path: '' },
-  ...{ inputTokens: 0, maxOutputTokens: 0, args: undefined },
+  kind: 'LLM',
+  tenant: 'default',
+  agent: 'agent',
+  agentListed: true,
+  user: 'u0',
+  userVerified: false,
+  session: 's',
+  tool: 't',
+  toolNames: ['t'],
+  model: 'm',
+  upstream: 'x',
+  pod: 'p',
+  method: '',
+  path: '',
+  inputTokens: 0,
+  maxOutputTokens: 0,
+  args: undefined,
 };
 
 /** A log that discards everything. */
@@ -69,7 +83,10 @@ export class FleetSidecar {
     this.#plane = new ControlPlane({
       control: { addresses: [address], isEncrypted: false },
       workload: { tenant: 'default', agent: name, agents: undefined, user: undefined, pod: name },
-      ...{ settings, version: '0.0.0', clock, log: SILENT },
+      settings,
+      version: '0.0.0',
+      clock,
+      log: SILENT,
       metrics: createMetrics(createTelemetry(clock)),
       stopsChanged: (stops) => {
         this.#governor.active.setStops('control', stops);

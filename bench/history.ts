@@ -46,8 +46,10 @@ class Fleet {
     this.store = { ...store, write };
     this.#intake = new UsageIntake(this.store, { wallMs: () => this.wallMs });
     this.#agents = Array.from({ length: agents }, (_, at) => ({
-      ...{ namespace: `team-${Math.floor(at / 100)}`, instance: randomUUID() },
-      ...{ agent: `agent-${randomUUID().slice(0, 8)}`, user: `user-${at % 500}@example.com` },
+      namespace: `team-${Math.floor(at / 100)}`,
+      instance: randomUUID(),
+      agent: `agent-${randomUUID().slice(0, 8)}`,
+      user: `user-${at % 500}@example.com`,
     }));
   }
 

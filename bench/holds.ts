@@ -40,23 +40,23 @@ function createDecider(limit: object, priority = 'Normal'): Decider {
 
 function requestOf(agent: number): DecideRequest {
   const call: Call = {
-    ...{
-      kind: 'LLM',
-      tenant: 'agents',
-      agent: `agent-${agent}`,
-      agentListed: true,
-      pod: 'pod',
-      session: 'pod',
-    },
-    ...{
-      user: UNKNOWN,
-      userVerified: false,
-      tool: UNKNOWN,
-      toolNames: [],
-      model: 'model',
-      upstream: 'openai',
-    },
-    ...{ method: '', path: '', inputTokens: 0, maxOutputTokens: 0, args: undefined },
+    kind: 'LLM',
+    tenant: 'agents',
+    agent: `agent-${agent}`,
+    agentListed: true,
+    pod: 'pod',
+    session: 'pod',
+    user: UNKNOWN,
+    userVerified: false,
+    tool: UNKNOWN,
+    toolNames: [],
+    model: 'model',
+    upstream: 'openai',
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
   };
   const weightUnder = (): number => 2 ** (agent % 5);
   return { call, cost: COST, metering: 'complete', maxHoldMs: 60_000, callerHash: () => agent, weightUnder };

@@ -22,8 +22,17 @@ const DAY_MS = 24 * HOUR_MS;
 const NOON_MS = Date.now() - (Date.now() % DAY_MS) + 12 * HOUR_MS;
 
 const DENIAL: LimitedDecision = {
-  ...{ id: 'id', atMs: NOON_MS, outcome: 'deny', user: 'user', session: 'session', subject: 'model' },
-  ...{ reason: 'TOKEN_RATE_EXCEEDED', waitMs: HOUR_MS, policy: '', limit: 'tokens', detail: '' },
+  id: 'id',
+  atMs: NOON_MS,
+  outcome: 'deny',
+  user: 'user',
+  session: 'session',
+  subject: 'model',
+  reason: 'TOKEN_RATE_EXCEEDED',
+  waitMs: HOUR_MS,
+  policy: '',
+  limit: 'tokens',
+  detail: '',
 };
 
 const agents = Array.from({ length: AGENTS }, (_, at): AgentActivity => {
@@ -41,16 +50,17 @@ const agents = Array.from({ length: AGENTS }, (_, at): AgentActivity => {
 
 function sumsAt(hourMs: number): HourSum[] {
   return agents.map(({ namespace, agent }, at) => ({
-    ...{
-      namespace,
-      agent,
-      user: `user-${at % 500}`,
-      session: agent,
-      tool: 'unknown',
-      model: 'model',
-      upstream: 'openai',
-    },
-    ...{ ...NO_AMOUNTS, hourMs, calls: 1, spendMicros: (at * 7_919) % 100_003 },
+    namespace,
+    agent,
+    user: `user-${at % 500}`,
+    session: agent,
+    tool: 'unknown',
+    model: 'model',
+    upstream: 'openai',
+    ...NO_AMOUNTS,
+    hourMs,
+    calls: 1,
+    spendMicros: (at * 7_919) % 100_003,
   }));
 }
 
@@ -62,7 +72,11 @@ const unused = (): never => {
 };
 const sidecars = { connected: AGENTS, silent: 0, behind: 0 };
 const source: PageSource = {
-  ...{ history, stop: unused, answer: unused, findBudgets: unused, changeBudget: unused },
+  history,
+  stop: unused,
+  answer: unused,
+  findBudgets: unused,
+  changeBudget: unused,
   state: async () => ({
     revision: 1,
     sidecars,
@@ -77,7 +91,10 @@ const source: PageSource = {
 let nowMs = 0;
 const viewer = async () => ({ name: 'bench', reads: 'all', acts: 'all' }) as const;
 const server = await createPageServer({
-  ...{ host: '127.0.0.1', port: 0, source, access: { proof: 'none', viewer, actor: viewer } },
+  host: '127.0.0.1',
+  port: 0,
+  source,
+  access: { proof: 'none', viewer, actor: viewer },
   clock: { nowMs: () => nowMs, wallMs: () => NOON_MS },
   log: createLog({
     process: 'sidecar',

@@ -69,11 +69,9 @@ const flyball = await startPinned(
   ],
   {
     ...withoutProxies(process.env),
-    ...{
-      OPENAI_BASE_URL: `${upstream.firstLine}/v1`,
-      XDG_STATE_HOME: folder,
-      BROWSER: `sh ${folder}/browser`,
-    },
+    OPENAI_BASE_URL: `${upstream.firstLine}/v1`,
+    XDG_STATE_HOME: folder,
+    BROWSER: `sh ${folder}/browser`,
   },
 );
 try {

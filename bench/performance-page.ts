@@ -19,7 +19,8 @@ const RESULT = /^`bench\/(\S+)\.ts` on (.+)\n\n```\n([^`]*)\n```$/gm;
 /** What an earlier page has. */
 export function readPerformancePage(page: string): readonly BenchmarkResult[] {
   return [...page.matchAll(RESULT)].map(([, name = '', machine = '', text = '']) => ({
-    ...{ name, machine },
+    name,
+    machine,
     lines: text.split('\n'),
   }));
 }

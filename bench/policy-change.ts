@@ -28,7 +28,10 @@ const CALLERS = 2;
 const CALLS_PER_SECOND = 500;
 
 const NO_FILES = {
-  ...{ controlCa: undefined, controlCert: undefined, controlKey: undefined, controlToken: undefined },
+  controlCa: undefined,
+  controlCert: undefined,
+  controlKey: undefined,
+  controlToken: undefined,
 };
 
 const clock = createClock();

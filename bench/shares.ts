@@ -53,18 +53,23 @@ const POLICY: Policy = {
 
 const REQUEST: DecideRequest = {
   call: {
-    ...{ kind: 'HTTP', tenant: 'agents', agent: 'a', agentListed: true, user: 'u', userVerified: false },
-    ...{
-      session: 's',
-      tool: 't',
-      toolNames: ['t'],
-      model: 'm',
-      upstream: 'x',
-      pod: 'p',
-      method: '',
-      path: '',
-    },
-    ...{ inputTokens: 0, maxOutputTokens: 0, args: undefined },
+    kind: 'HTTP',
+    tenant: 'agents',
+    agent: 'a',
+    agentListed: true,
+    user: 'u',
+    userVerified: false,
+    session: 's',
+    tool: 't',
+    toolNames: ['t'],
+    model: 'm',
+    upstream: 'x',
+    pod: 'p',
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
   },
   cost: createRequestCost(),
   metering: 'complete',
@@ -85,8 +90,20 @@ function createSharing(): Decider<SidecarShares> {
   shares?.setOwnerLeases(true, 0);
   decider.decide(REQUEST, 0);
   const answers = (shares?.takeReports(0).shares ?? []).map(({ bucket, session, seq }) => ({
-    ...{ bucket, session, number: 1, asOf: seq, leasedTotal: WIDE, part: 0.5, share: WIDE, elsewhere: 0 },
-    ...{ isCalm: true, goodMs: WIDE, periodEndMs: 0, deniedUnits: 0, denyMs: 0, turnMs: 0 },
+    bucket,
+    session,
+    number: 1,
+    asOf: seq,
+    leasedTotal: WIDE,
+    part: 0.5,
+    share: WIDE,
+    elsewhere: 0,
+    isCalm: true,
+    goodMs: WIDE,
+    periodEndMs: 0,
+    deniedUnits: 0,
+    denyMs: 0,
+    turnMs: 0,
   }));
   shares?.take({ equalParts: [], shares: answers, closed: [] }, 0);
   return decider;

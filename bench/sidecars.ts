@@ -67,8 +67,12 @@ function readAtOnce(control: Control, sidecars: readonly FleetSidecar[]) {
     sidecars.reduce((total, { counts }) => total + counts[what], 0);
   const { user, system } = process.cpuUsage();
   return {
-    ...{ atMs: performance.now(), cpuMicros: control.cpuMicros(), loadMicros: user + system },
-    ...{ made: sum('made'), allowed: sum('allowed'), alone: sum('alone') },
+    atMs: performance.now(),
+    cpuMicros: control.cpuMicros(),
+    loadMicros: user + system,
+    made: sum('made'),
+    allowed: sum('allowed'),
+    alone: sum('alone'),
   };
 }
 

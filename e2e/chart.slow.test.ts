@@ -105,7 +105,10 @@ describe('the chart', () => {
       /invalid ownership metadata/,
     );
     await flyball.follow('docs/gitops.md#install-again-under-another-name', {
-      ...{ OLD_NAME: 'limits', OLD_SPACE: 'governance', NEW_NAME: 'safe', NEW_SPACE: 'safe' },
+      OLD_NAME: 'limits',
+      OLD_SPACE: 'governance',
+      NEW_NAME: 'safe',
+      NEW_SPACE: 'safe',
       VALUES: `${CHART}/values-ha.yaml`,
     });
     await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 590'));

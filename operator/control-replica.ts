@@ -75,11 +75,16 @@ export class ControlReplica implements ClaimUser {
     this.#options = options;
     this.budgets = new BudgetRegister(store, clock);
     this.#register = new SidecarRegister({
-      ...{ store, clock, log, replica },
+      store,
+      clock,
+      log,
+      replica,
       registered: (sidecar) => this.hub.resume(sidecar),
     });
     this.#reconciler = new RegisterReconciler({
-      ...{ store, clock, register: this.#register },
+      store,
+      clock,
+      register: this.#register,
       isMember: (name) => this.#isMember(name),
       markDead: (sidecar) => this.hub.markDead(sidecar),
     });
@@ -98,7 +103,12 @@ export class ControlReplica implements ClaimUser {
     this.pageData = new PageData(this, this.#shards, history, options);
     this.pageSource = this.pageData.source;
     this.hub = new SidecarHub({
-      ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },
+      replica,
+      log,
+      metrics,
+      register: this.#register,
+      tasks: this.#tasks,
+      page: this.pageData,
       approvals: this.approvals.keeper,
       notices: this.notices,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log),
@@ -152,7 +162,9 @@ export class ControlReplica implements ClaimUser {
   get state(): ReplicaState {
     const { name: replica, clock, store } = this.#options;
     return {
-      ...{ replica, nowMs: clock.nowMs(), store: store.health },
+      replica,
+      nowMs: clock.nowMs(),
+      store: store.health,
       isMember: this.#membership?.isListed === true && clock.nowMs() < this.#membership.safeUntilMs,
       ...this.policyFlow.status,
       cluster: this.#cluster,
@@ -166,8 +178,10 @@ export class ControlReplica implements ClaimUser {
   get shares(): SharesView {
     const shards = this.#shards;
     return toSharesView({
-      ...{ revision: shards.revision, rules: shards.rules },
-      ...{ holders: shards.holders, leasedShares: shards.leasedShares },
+      revision: shards.revision,
+      rules: shards.rules,
+      holders: shards.holders,
+      leasedShares: shards.leasedShares,
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });

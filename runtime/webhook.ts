@@ -37,7 +37,8 @@ export function signWebhook(
   const seconds = String(Math.floor(wallMs / 1_000));
   const signature = toSignatures(keys, id, seconds, body).join(' ');
   return {
-    ...{ 'webhook-id': id, 'webhook-timestamp': seconds },
+    'webhook-id': id,
+    'webhook-timestamp': seconds,
     ...(signature !== '' && { 'webhook-signature': signature }),
   };
 }

@@ -26,7 +26,9 @@ const INTEGER = { type: 'integer' };
 const ANY_OBJECT = { type: 'object' };
 /** A number can only be an amount of CPU. */
 const QUANTITY = {
-  ...{ type: ['string', 'number'], minimum: 0, maximum: 1_000 },
+  type: ['string', 'number'],
+  minimum: 0,
+  maximum: 1_000,
   pattern: '^[0-9]+(\\.[0-9]+)?(m|k|[MGT]|[KMGT]i)?$',
 };
 
@@ -56,7 +58,9 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
     words: 'list of Toleration',
     schema: list(
       fields({
-        ...{ key: TEXT, value: TEXT, tolerationSeconds: INTEGER },
+        key: TEXT,
+        value: TEXT,
+        tolerationSeconds: INTEGER,
         operator: oneOf('Exists', 'Equal', 'Lt', 'Gt'),
         effect: oneOf('NoSchedule', 'PreferNoSchedule', 'NoExecute'),
       }),
@@ -67,7 +71,10 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
     schema: list(
       fields(
         {
-          ...{ maxSkew: INTEGER, minDomains: INTEGER, topologyKey: TEXT, labelSelector: ANY_OBJECT },
+          maxSkew: INTEGER,
+          minDomains: INTEGER,
+          topologyKey: TEXT,
+          labelSelector: ANY_OBJECT,
           whenUnsatisfiable: oneOf('DoNotSchedule', 'ScheduleAnyway'),
           nodeAffinityPolicy: oneOf('Honor', 'Ignore'),
           nodeTaintsPolicy: oneOf('Honor', 'Ignore'),

@@ -95,7 +95,11 @@ async function start(
   const { governor, control } = governed;
   const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
-    ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
+    clock,
+    lifecycle,
+    governor,
+    metrics,
+    closeGraceMs: CLOSE_GRACE_MS,
     ...toRecordOptions(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
@@ -104,22 +108,37 @@ async function start(
   const { upstreams, providers } = table;
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const own = createOwnViews({
-    ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
-    ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
-    ...{ hasHistory: (parts.confirmation && records.history) !== undefined, namesAgent: parts.namesAgent },
-    ...{ lastMinute: records.lastMinute, openByAgent: () => proxy.openByAgent() },
+    version: parts.version,
+    governor,
+    workload: parts.workload,
+    clock,
+    upstreams,
+    usage: records.usage,
+    decision: records.decision,
+    isForwardProxy: settings.forwardProxy,
+    hasHistory: (parts.confirmation && records.history) !== undefined,
+    namesAgent: parts.namesAgent,
+    lastMinute: records.lastMinute,
+    openByAgent: () => proxy.openByAgent(),
   });
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, prices, settings.strictCaps),
-    ...{ prices, upstreams, providers, forward, log: parts.log, own },
+    prices,
+    upstreams,
+    providers,
+    forward,
+    log: parts.log,
+    own,
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
-    ...{ maxBodyBytes: settings.maxBody, signing: settings },
+    maxBodyBytes: settings.maxBody,
+    signing: settings,
     clientSeen: past?.clientSeen,
     person: toPersonRoutes(governed, records.history, parts.confirmation),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
-    ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
+    headersTimeoutMs: settings.headersTimeout,
+    requestTimeoutMs: settings.requestTimeout,
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   governor.active.onChange(() => proxy.interruptStopped());
@@ -134,11 +153,17 @@ async function start(
   const { standings } = own;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
   return {
-    ...{ port, captured, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
+    port,
+    captured,
+    healthPort,
+    grpcTarget: grpc?.target,
+    reopenLog: records.reopenLog,
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
-    ...{ usage: records.usage, limits: own.limits, decision: records.decision },
+    usage: records.usage,
+    limits: own.limits,
+    decision: records.decision,
     servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };

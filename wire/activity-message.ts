@@ -28,7 +28,10 @@ export function toActivityText(all: readonly AgentActivity[], decisions: number)
   for (let count = MOST.entries; ; count = Math.floor(0.7 * Math.min(count, agents.length))) {
     const text = JSON.stringify(
       agents.slice(0, count).map(({ agent, lastAllowedMs, openCalls, heldCalls, decisions: own }) => ({
-        ...{ agent, lastAllowedMs, openCalls, heldCalls },
+        agent,
+        lastAllowedMs,
+        openCalls,
+        heldCalls,
         decisions: own.slice(0, share),
       })),
     );
@@ -51,19 +54,37 @@ const VIOLATION = z.object({
     z.object({ namespace: z.optional(NAME), name: NAME, revision: AMOUNT }),
     z.transform(({ namespace, name, revision }) => ({ namespace, name, revision })),
   ),
-  ...{ limit: NAME, unit: z.enum(UNITS), per: z.array(z.enum(KEY_PARTS)) },
-  ...{ quota: AMOUNT, windowSeconds: AMOUNT, remaining: AMOUNT, requested: AMOUNT },
-  ...{ period: z.exactOptional(z.enum(PERIODS)), maxPerCall: z.exactOptional(AMOUNT) },
+  limit: NAME,
+  unit: z.enum(UNITS),
+  per: z.array(z.enum(KEY_PARTS)),
+  quota: AMOUNT,
+  windowSeconds: AMOUNT,
+  remaining: AMOUNT,
+  requested: AMOUNT,
+  period: z.exactOptional(z.enum(PERIODS)),
+  maxPerCall: z.exactOptional(AMOUNT),
 });
 
 const DECISION = z.object({
-  ...{ id: NAME, atMs: TIME, outcome: z.enum(['deny', 'hold']), user: NAME, session: NAME, subject: NAME },
-  ...{ reason: z.optional(z.enum(REASONS)), waitMs: TIME, policy: printable(2 * MAX_ID_LENGTH), limit: NAME },
-  ...{ violation: z.optional(VIOLATION), detail: printable(2 * MAX_ID_LENGTH) },
+  id: NAME,
+  atMs: TIME,
+  outcome: z.enum(['deny', 'hold']),
+  user: NAME,
+  session: NAME,
+  subject: NAME,
+  reason: z.optional(z.enum(REASONS)),
+  waitMs: TIME,
+  policy: printable(2 * MAX_ID_LENGTH),
+  limit: NAME,
+  violation: z.optional(VIOLATION),
+  detail: printable(2 * MAX_ID_LENGTH),
 });
 
 const AGENT = z.object({
-  ...{ agent: NAME, lastAllowedMs: TIME, openCalls: AMOUNT, heldCalls: AMOUNT },
+  agent: NAME,
+  lastAllowedMs: TIME,
+  openCalls: AMOUNT,
+  heldCalls: AMOUNT,
   decisions: z.array(z.unknown()),
 });
 

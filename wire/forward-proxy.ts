@@ -14,7 +14,10 @@ const METADATA_HOSTS = [
 /** `proxy` is the URL of the sidecar. Programs read either spelling, and Node reads them only on request. */
 export function proxyVariables(proxy: string): Record<string, string> {
   return {
-    ...{ HTTP_PROXY: proxy, HTTPS_PROXY: proxy, http_proxy: proxy, https_proxy: proxy },
+    HTTP_PROXY: proxy,
+    HTTPS_PROXY: proxy,
+    http_proxy: proxy,
+    https_proxy: proxy,
     NODE_USE_ENV_PROXY: '1',
   };
 }

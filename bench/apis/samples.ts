@@ -52,14 +52,21 @@ function chat(name: string, api: string, path: string): Sample[] {
   return [
     { name, api, path, request, ...whole({ ...head, choices: [choice], usage }) },
     {
-      ...{ name: `${name}-stream`, api, path, contentType: SSE, pieces: [...pieces, 'data: [DONE]\n\n'] },
+      name: `${name}-stream`,
+      api,
+      path,
+      contentType: SSE,
+      pieces: [...pieces, 'data: [DONE]\n\n'],
       request: { ...request, stream: true, stream_options: { include_usage: true } },
     },
   ];
 }
 
 const RESPONSE = {
-  ...{ id: 'resp_bench', object: 'response', status: 'completed', model: 'gpt-4o-mini' },
+  id: 'resp_bench',
+  object: 'response',
+  status: 'completed',
+  model: 'gpt-4o-mini',
   output: [
     { type: 'message', id: 'msg_1', role: 'assistant', content: [{ type: 'output_text', text: TEXT }] },
   ],
@@ -113,7 +120,9 @@ function vertex(): Sample[] {
       ...whole({ ...piece(TEXT), usageMetadata }),
     },
     {
-      ...{ name: 'vertex-stream', ...call, path: `${model}:streamGenerateContent?alt=sse` },
+      name: 'vertex-stream',
+      ...call,
+      path: `${model}:streamGenerateContent?alt=sse`,
       ...data([...fifty(piece(WORD)), last]),
     },
   ];
@@ -181,14 +190,17 @@ function a2a(): Sample[] {
       ...whole(reply({ message: { messageId: '2', parts: [{ text: TEXT }] } })),
     },
     {
-      ...{ name: 'a2a-stream', ...ask('SendStreamingMessage') },
+      name: 'a2a-stream',
+      ...ask('SendStreamingMessage'),
       ...data([...fifty({ artifactUpdate: { ...ids, artifact, append: true } }), done].map(reply)),
     },
   ];
 }
 
 const IMAGE: Sample = {
-  ...{ name: 'image', api: 'openai', path: '/images/generations' },
+  name: 'image',
+  api: 'openai',
+  path: '/images/generations',
   request: { model: 'gpt-image-1', size: '1024x1024', quality: 'low', prompt: PROMPT },
   ...whole({ data: [{ b64_json: 'AAAA'.repeat(100) }], usage: RESPONSE.usage }),
 };
@@ -206,17 +218,26 @@ function audio(): Sample[] {
   ];
   return [
     {
-      ...{ name: 'transcription', api: 'openai', path: '/audio/transcriptions' },
-      ...{ request: `${form}--bench--\r\n`, ...whole({ text: TEXT, usage: { type: 'tokens', ...usage } }) },
+      name: 'transcription',
+      api: 'openai',
+      path: '/audio/transcriptions',
+      request: `${form}--bench--\r\n`,
+      ...whole({ text: TEXT, usage: { type: 'tokens', ...usage } }),
     },
     {
-      ...{ name: 'speech-stream', api: 'openai', path: '/audio/speech' },
+      name: 'speech-stream',
+      api: 'openai',
+      path: '/audio/speech',
       request: { model: 'gpt-4o-mini-tts', voice: 'alloy', stream_format: 'sse', input: PROMPT },
       ...data([...fifty({ type: 'speech.audio.delta', audio: AUDIO }), { type: 'speech.audio.done', usage }]),
     },
     {
-      ...{ name: 'realtime', api: 'openai', path: '/realtime?model=gpt-realtime', way: 'socket' },
-      ...{ request: { type: 'response.create', response: { instructions: PROMPT } }, ...typed(spoken) },
+      name: 'realtime',
+      api: 'openai',
+      path: '/realtime?model=gpt-realtime',
+      way: 'socket',
+      request: { type: 'response.create', response: { instructions: PROMPT } },
+      ...typed(spoken),
     },
   ];
 }
@@ -227,12 +248,19 @@ export const SAMPLES: readonly Sample[] = [
   ...chat('chat', 'openai', '/chat/completions'),
   { name: 'responses', api: 'openai', path: '/responses', request: RESPONSES.request, ...whole(RESPONSE) },
   {
-    ...{ name: 'responses-stream', api: 'openai', path: '/responses', ...typed(RESPONSES.events) },
+    name: 'responses-stream',
+    api: 'openai',
+    path: '/responses',
+    ...typed(RESPONSES.events),
     request: { ...RESPONSES.request, stream: true },
   },
   {
-    ...{ name: 'responses-socket', api: 'openai', path: '/responses', ...typed(RESPONSES.events) },
-    ...{ request: { type: 'response.create', ...RESPONSES.request }, way: 'socket' },
+    name: 'responses-socket',
+    api: 'openai',
+    path: '/responses',
+    ...typed(RESPONSES.events),
+    request: { type: 'response.create', ...RESPONSES.request },
+    way: 'socket',
   },
   IMAGE,
   ...audio(),

@@ -67,7 +67,8 @@ export const CHECKED = create(CheckResponseSchema, {
 const STATUS = {
   code: Code.OK,
   currentLimit: { name: 'bench/calls', requestsPerUnit: 100_000_000, unit: TimeUnit.MINUTE },
-  ...{ limitRemaining: 99_999_968, durationUntilReset: { seconds: 1n } },
+  limitRemaining: 99_999_968,
+  durationUntilReset: { seconds: 1n },
 };
 export const ALLOWED = create(RateLimitResponseSchema, {
   overallCode: Code.OK,

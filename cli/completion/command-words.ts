@@ -34,7 +34,8 @@ const HELP_FLAG: FlagWords = { names: ['--help'], summary: 'Show the help', valu
 /** The commands, and `help`, which the program itself answers. */
 export function toCommandWords(commands: readonly Command[]): CommandWords[] {
   const own = commands.map(({ name, summary, usage, table }) => ({
-    ...{ name, summary },
+    name,
+    summary,
     verbs: [...new Set(usage.map((line) => line.split(' ')[1] ?? '').filter((word) => LITERAL.test(word)))],
     takesFiles: usage.some((line) => FILE_FORM.test(line.replace(/--[a-z-]+ \S+/g, ''))),
     flags: [...Object.values(table).flatMap(toFlagWords), HELP_FLAG],

@@ -16,7 +16,9 @@ import { systemUser } from '../command/system-user.ts';
 const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
 
 const TIME: SettingParser<number> = {
-  ...{ form: 'TIME', hint: TIME_HINT, secret: false },
+  form: 'TIME',
+  hint: TIME_HINT,
+  secret: false,
   parse: (text) => {
     const value = /^\d{4}-.*T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
     return Number.isNaN(value)

@@ -134,7 +134,8 @@ export function byWorkload(pods: readonly PodResource[]): readonly PodGroup[] {
     const workload = workloadOf(pod);
     const known = groups.get(`${namespace}/${workload}`);
     groups.set(`${namespace}/${workload}`, {
-      ...{ namespace, workload },
+      namespace,
+      workload,
       pods: known === undefined ? [pod] : [...known.pods, pod],
     });
   }

@@ -151,8 +151,17 @@ function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined
 }
 
 const SETTINGS: InjectionSettings = {
-  ...{ image: '', imagePullPolicy: 'IfNotPresent' as const, control: [], uid: 1 },
-  ...{ cpu: '1', cpuLimit: undefined, memory: '1', memoryLimit: '1', providers: PROVIDERS },
-  ...{ otlpEndpoint: undefined, otlpSignals: 'all' as const, traceRatio: undefined },
+  image: '',
+  imagePullPolicy: 'IfNotPresent' as const,
+  control: [],
+  uid: 1,
+  cpu: '1',
+  cpuLimit: undefined,
+  memory: '1',
+  memoryLimit: '1',
+  providers: PROVIDERS,
+  otlpEndpoint: undefined,
+  otlpSignals: 'all' as const,
+  traceRatio: undefined,
   capture: 'off',
 };

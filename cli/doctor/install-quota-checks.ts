@@ -18,14 +18,15 @@ export const OPERATOR_RESOURCES = {
 
 /** What two operators and etcd need, by quota resource name. A test compares it with the chart. */
 export const CHART_NEEDS: Readonly<Record<string, string>> = {
-  ...{
-    'requests.cpu': '300m',
-    'requests.memory': '704Mi',
-    'limits.memory': '5Gi',
-    'requests.storage': '8Gi',
-  },
+  'requests.cpu': '300m',
+  'requests.memory': '704Mi',
+  'limits.memory': '5Gi',
+  'requests.storage': '8Gi',
   // The Secrets hold the CA, the certificates of etcd, and the helm release.
-  ...{ pods: '3', services: '2', persistentvolumeclaims: '1', secrets: '3' },
+  pods: '3',
+  services: '2',
+  persistentvolumeclaims: '1',
+  secrets: '3',
 };
 
 const tooSmall: Check<Quotas> = {
@@ -67,7 +68,9 @@ const cpuLimit: Check<Quotas> = {
     if (hasDefault || quota === undefined) return [];
     const { name, namespace } = quota.metadata;
     const range = {
-      ...{ apiVersion: 'v1', kind: 'LimitRange', metadata: { name: 'cpu-limit' } },
+      apiVersion: 'v1',
+      kind: 'LimitRange',
+      metadata: { name: 'cpu-limit' },
       spec: { limits: [{ type: 'Container', default: { cpu: '1' }, defaultRequest: { cpu: '100m' } }] },
     };
     return [

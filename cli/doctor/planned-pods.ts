@@ -40,7 +40,8 @@ export function plannedPods(
     .filter(({ workload }) => !declared.some((each) => each.workload === workload))
     .map(({ workload, pods }): Workload => ({ workload, count: pods.length, surges: false, pod: pods[0] }));
   return [...declared, ...others].map(({ pod, ...workload }) => ({
-    ...{ namespace, ...workload },
+    namespace,
+    ...workload,
     ...specsOf(cluster, pod, wanted),
   }));
 }

@@ -14,7 +14,9 @@ const GROUPS: readonly ReportGroup[] = [...DIMENSIONS, ...TIME_STEPS];
 function groupList(): SettingParser<readonly ReportGroup[]> {
   const hint = `some of ${GROUPS.join(', ')}, with commas`;
   return {
-    ...{ form: 'NAME,...', hint, secret: false },
+    form: 'NAME,...',
+    hint,
+    secret: false,
     parse: (text) => {
       const named = [...new Set(text.split(',').map((name) => name.trim().toLowerCase()))];
       const value = named.flatMap((name) => GROUPS.filter((group) => group === name));

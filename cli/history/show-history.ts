@@ -20,8 +20,13 @@ import type { HistorySource } from './history-source.ts';
 
 /** Column heads, keyed by the field names of JSON and CSV. */
 const TITLES = {
-  ...{ calls: 'calls', held: 'held', denied: 'denied', askedTools: 'tools asked by model' },
-  ...{ inputTokens: 'input tokens', outputTokens: 'output tokens', usd: 'USD' },
+  calls: 'calls',
+  held: 'held',
+  denied: 'denied',
+  askedTools: 'tools asked by model',
+  inputTokens: 'input tokens',
+  outputTokens: 'output tokens',
+  usd: 'USD',
 } as const;
 
 /** Maximum rows of a table. CSV has no maximum. */
@@ -89,7 +94,10 @@ function toJson(rows: readonly ReportRow[], { span, groups }: UsageRequest, { ti
     guessedMicros: amounts.guessedMicros,
   });
   const report = {
-    ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
+    from: toTimestamp(span.fromMs),
+    to: toTimestamp(span.toMs),
+    timeZone,
+    by: groups,
     rows: rows.map(({ values, amounts }) => ({
       ...Object.fromEntries(groups.map((group, at) => [group, values[at]])),
       ...toData(amounts),

@@ -93,7 +93,8 @@ async function findMissingRights(kubectl: Kubectl, { namespace }: HelmTarget): P
     ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
   ];
   const items = rights.map((resourceAttributes) => ({
-    ...{ apiVersion: 'authorization.k8s.io/v1', kind: 'SelfSubjectAccessReview' },
+    apiVersion: 'authorization.k8s.io/v1',
+    kind: 'SelfSubjectAccessReview',
     spec: { resourceAttributes },
   }));
   const printed = await create(
@@ -126,7 +127,9 @@ const IGNORED_DENIALS = new RegExp(
 async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | undefined> {
   const labels = { 'app.kubernetes.io/name': 'flyball', 'flyball.dev/inject': 'disabled' };
   const pod = {
-    ...{ apiVersion: 'v1', kind: 'Pod', metadata: { generateName: 'flyball-', namespace, labels } },
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { generateName: 'flyball-', namespace, labels },
     spec: { containers: [{ name: 'operator', image: `${ANY_IMAGE}:1`, ...OPERATOR_CONTAINER }] },
   };
   try {
@@ -142,8 +145,11 @@ async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | und
 export const OPERATOR_CONTAINER = {
   resources: OPERATOR_RESOURCES,
   securityContext: {
-    ...{ runAsNonRoot: true, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true },
-    ...{ capabilities: { drop: ['ALL'] }, seccompProfile: { type: 'RuntimeDefault' } },
+    runAsNonRoot: true,
+    allowPrivilegeEscalation: false,
+    readOnlyRootFilesystem: true,
+    capabilities: { drop: ['ALL'] },
+    seccompProfile: { type: 'RuntimeDefault' },
   },
 } as const;
 

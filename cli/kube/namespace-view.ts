@@ -36,7 +36,9 @@ export function toNamespaceView(
   const met = new Set(keys.filter(hasKey).map((limit) => idOf(limit, {})));
   const [oldest] = views.toSorted((a, b) => a.revision - b.revision);
   return {
-    ...{ namespace, flyball: oldest?.flyball ?? '', revision: oldest?.revision ?? 0 },
+    namespace,
+    flyball: oldest?.flyball ?? '',
+    revision: oldest?.revision ?? 0,
     sidecars: { running, read: views.length },
     agents: [...agents.keys()].sort().flatMap((name) => agents.get(name)?.reduce(add) ?? []),
     limits: keys

@@ -41,7 +41,9 @@ export const clusterSuggest = clusterCommand({
   table: {
     namespace: NAMESPACE_SETTING,
     selector: {
-      ...{ flag: '--selector', short: '-l', parser: string('SELECTOR') },
+      flag: '--selector',
+      short: '-l',
+      parser: string('SELECTOR'),
       doc: 'Only pods with these labels, as kubectl takes them.',
     },
     ...SUGGEST_SETTINGS,

@@ -30,7 +30,10 @@ export const clusterUsage = clusterCommand({
       doc: 'By default that of the context.',
     },
     allNamespaces: {
-      ...{ flag: '--all-namespaces', short: '-A', parser: boolean(), default: 'false' },
+      flag: '--all-namespaces',
+      short: '-A',
+      parser: boolean(),
+      default: 'false',
       doc: 'All of them; then rows are by namespace and agent, unless --by says otherwise.',
     },
     ...KUBECTL_SETTINGS,

@@ -38,23 +38,31 @@ const PACKAGE_RUNNER = {
 const LAUNCHERS: readonly Launcher[] = [
   {
     names: /^(?:(?:python|pypy)[\d.]*[tw]?|py)$/,
-    ...{ valued: '-W -X --check-hash-based-pycs', inline: '-c', module: '-m' },
+    valued: '-W -X --check-hash-based-pycs',
+    inline: '-c',
+    module: '-m',
   },
   { names: /^(?:node|nodejs)$/, valued: NODE_VALUED, inline: '-e --eval -p --print --run --test' },
   {
     names: /^(?:tsx|ts-node(?:-esm)?|vite-node|jiti)$/,
-    ...{ subcommands: 'watch', isDirect: true, inline: '-e --eval -p --print --test' },
+    subcommands: 'watch',
+    isDirect: true,
+    inline: '-e --eval -p --print --test',
     valued: `${NODE_VALUED} --tsconfig -P --project -O --compilerOptions --include --exclude --ignore`,
   },
   {
     names: /^deno$/,
-    ...{ subcommands: 'run serve task x', isDirect: true, inline: 'eval repl test --eval' },
+    subcommands: 'run serve task x',
+    isDirect: true,
+    inline: 'eval repl test --eval',
     valued:
       '-c --config --import-map --cert --location --seed --ext -L --log-level --preload --port --host --cwd',
   },
   {
     names: /^bun$/,
-    ...{ subcommands: 'run x', isDirect: true, inline: '-e --eval -p --print repl test exec' },
+    subcommands: 'run x',
+    isDirect: true,
+    inline: '-e --eval -p --print repl test exec',
     valued:
       '-r --preload --require --import --env-file --cwd -d --define -l --loader -F --filter --conditions --port',
     startsCommand: true,
@@ -78,7 +86,8 @@ const LAUNCHERS: readonly Launcher[] = [
   { names: /^uvx$/, valued: UV_VALUED, startsCommand: true },
   {
     names: /^(?:poetry|pipenv|pdm|hatch|pipx|pixi|conda|mamba|micromamba)$/,
-    ...{ subcommands: 'run', startsCommand: true },
+    subcommands: 'run',
+    startsCommand: true,
     valued: '-C --directory -P --project -n --name -p --prefix -e --env --environment --spec --python --cwd',
   },
   { names: /^(?:npx|bunx|pnpx)$/, ...PACKAGE_RUNNER },

@@ -60,8 +60,11 @@ function octalFindings({ document, scalars }: ExaminedDocument): YamlFinding[] {
 function differences(earlier: ExaminedDocument, now: ExaminedDocument | undefined): YamlFinding[] {
   const { document, scalars } = earlier;
   const outdated = (line: number, message: string, meanwhile: string): YamlFinding => ({
-    ...{ kind: 'outdated', misleads: false },
-    ...{ line, message, meanwhile },
+    kind: 'outdated',
+    misleads: false,
+    line,
+    message,
+    meanwhile,
   });
   const found = scalars.flatMap((scalar, i) => {
     const other = now?.scalars[i];

@@ -159,7 +159,9 @@ function tagFindings({ document, all }: Nodes): YamlFinding[] {
   const tagged = all.filter(({ tag }) => tag !== undefined && !TYPE_TAG.test(tag));
   return [...new Set(tagged.map((node) => lineOf(document, node)))].map((line) => ({
     ...notYaml(line, TAG_HINT),
-    ...{ kind: 'outdated', meanwhile: TAG_MEANWHILE, misleads: true },
+    kind: 'outdated',
+    meanwhile: TAG_MEANWHILE,
+    misleads: true,
   }));
 }
 

@@ -154,7 +154,16 @@ function toCall(line: DecisionLine): Call {
   // The log does not record whether an HTTP tool call was an MCP call, so the call gets the names of both kinds.
   const server = kind === 'HTTP' ? upstream : undefined;
   return {
-    ...{ kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod },
+    kind,
+    tenant,
+    agent,
+    user,
+    userVerified,
+    session,
+    tool,
+    model,
+    upstream,
+    pod,
     agentListed: true,
     toolNames: tool === UNKNOWN ? [] : namesOfTool(tool, server),
     pathTool: tool === UNKNOWN || server === undefined ? undefined : UNKNOWN,

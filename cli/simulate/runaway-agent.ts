@@ -103,9 +103,23 @@ export function toRunawayCall(
       ? 'gemini'
       : 'openai';
   const call: Call = {
-    ...{ kind: 'LLM', tenant: 'default', agent: NAME, agentListed: true, model, upstream },
-    ...{ user: UNKNOWN, userVerified: false, session: NAME, pod: NAME, tool: UNKNOWN, toolNames: [] },
-    ...{ method: '', path: '', inputTokens, maxOutputTokens: 0, args: undefined },
+    kind: 'LLM',
+    tenant: 'default',
+    agent: NAME,
+    agentListed: true,
+    model,
+    upstream,
+    user: UNKNOWN,
+    userVerified: false,
+    session: NAME,
+    pod: NAME,
+    tool: UNKNOWN,
+    toolNames: [],
+    method: '',
+    path: '',
+    inputTokens,
+    maxOutputTokens: 0,
+    args: undefined,
   };
   return { call, use: { usage, costMicros: costMicros(price, usage), durationMs: callMs, isSent: true } };
 }

@@ -11,7 +11,9 @@ export function toObservedJson(namespace: string, limits: readonly SuggestedLimi
   return limits.flatMap(({ name, unit, bound }) => {
     const windows = bound.kind === 'max' ? [{ windowMs: undefined, seen: bound.seen }] : bound.rates;
     return windows.map(({ windowMs, seen }) => ({
-      ...{ namespace, limit: name, unit },
+      namespace,
+      limit: name,
+      unit,
       windowSeconds: windowMs === undefined ? null : windowMs / 1_000,
       ...toSeenJson(unit, seen),
     }));

@@ -65,10 +65,14 @@ export class TeamGate {
     this.#parts = parts;
     this.#ca = pems.ca;
     this.#server = createServer({
-      ...{ ...SERVER_OPTIONS, ...pems, handshakeTimeout: HANDSHAKE_MS },
-      ...{ keepAlive: true, keepAliveInitialDelay: PROBE_AFTER_MS },
+      ...SERVER_OPTIONS,
+      ...pems,
+      handshakeTimeout: HANDSHAKE_MS,
+      keepAlive: true,
+      keepAliveInitialDelay: PROBE_AFTER_MS,
       // Each request checks the certificate, so that a rejection can give its reason.
-      ...{ requestCert: pems.ca !== undefined, rejectUnauthorized: false },
+      requestCert: pems.ca !== undefined,
+      rejectUnauthorized: false,
     });
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on('connection', (socket: Socket) => {

@@ -18,8 +18,11 @@ const TABLE = {
 } as const;
 
 const ALGORITHMS: Readonly<Record<string, string>> = {
-  ...{ ed25519: 'EdDSA', rsa: 'RS256' },
-  ...{ prime256v1: 'ES256', secp384r1: 'ES384', secp521r1: 'ES512' },
+  ed25519: 'EdDSA',
+  rsa: 'RS256',
+  prime256v1: 'ES256',
+  secp384r1: 'ES384',
+  secp521r1: 'ES512',
 };
 
 /** Prints one token. */

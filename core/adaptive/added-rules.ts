@@ -59,11 +59,18 @@ function toAddedRule(
   const unit = shape.windowMs === 0 ? 'Concurrency' : 'Requests';
   return {
     ...written,
-    ...{ shape, quota, unit, unitIndex: UNIT_INDEX[unit] },
+    shape,
+    quota,
+    unit,
+    unitIndex: UNIT_INDEX[unit],
     id: `${written.id}/${upstream}${ending}`,
     limit: written.limit + ending,
     match: { ...written.match, upstreams: [upstream] },
-    ...{ per: [], warnAt: [], strict: false, reserve: 'Learned', shared: false },
+    per: [],
+    warnAt: [],
+    strict: false,
+    reserve: 'Learned',
+    shared: false,
     shadow: isOnlyReported(rule),
   };
 }

@@ -153,7 +153,8 @@ export class TargetHealth {
     }
     this.#counts = createCounts(nowMs, this.#open);
     return {
-      ...{ ms, verdict },
+      ms,
+      verdict,
       sent: isAtOnce ? mostOpen : (1_000 * sent) / ms,
       served: isAtOnce ? mostOpen : (1_000 * served) / ms,
       gradient: slowness === 0 ? Number(served > 0) : timed / slowness,

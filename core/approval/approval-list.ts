@@ -83,8 +83,16 @@ function openRequest(
   if (!hasRoom(book, question)) return { book, result: { kind: 'full', id: '', by: '' } };
   const untilMs = Math.min(wallMs + REQUEST_MS, question.budget?.endMs ?? Number.POSITIVE_INFINITY);
   const opened: Approval = {
-    ...{ ...question, id, subject, state: 'open', askedMs: wallMs, untilMs },
-    ...{ by: '', answeredMs: 0, claim: '', isNotified: false },
+    ...question,
+    id,
+    subject,
+    state: 'open',
+    askedMs: wallMs,
+    untilMs,
+    by: '',
+    answeredMs: 0,
+    claim: '',
+    isNotified: false,
   };
   return toStep([...book, opened], 'open', opened);
 }
@@ -131,7 +139,11 @@ export function answer(
   const state = said.isYes ? yes : 'denied';
   if (state === before.state) return { book, result: { outcome: 'unchanged', approval: before } };
   const approval: Approval = {
-    ...{ ...before, state, by: said.by, answeredMs: wallMs, shown: '' },
+    ...before,
+    state,
+    by: said.by,
+    answeredMs: wallMs,
+    shown: '',
     ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
   };
   return { book: withChanged(book, approval), result: { outcome: 'done', approval }, answered: approval };

@@ -75,7 +75,10 @@ export class BudgetEditor {
     const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot)];
     const taken = buckets.capacityOf(slot) - buckets.levelOf(slot);
     return {
-      ...{ held, leased, limit: buckets.limitOf(slot), extras: buckets.extrasOf(slot) },
+      held,
+      leased,
+      limit: buckets.limitOf(slot),
+      extras: buckets.extrasOf(slot),
       spent: Math.max(0, taken - held - leased),
       startMs: buckets.periodStartMs(slot, nowMs),
     };

@@ -29,7 +29,10 @@ export function partsOfRule(ruleId: string): RuleParts {
   const [policy = '', limit = '', unit, per = ''] = parts.slice(-5);
   const namespace = parts[0] === 'ClusterRateLimitPolicy' ? undefined : parts[1];
   return {
-    ...{ namespace, policy, limit, name: `${policyLabel({ namespace, name: policy })}/${limit}` },
+    namespace,
+    policy,
+    limit,
+    name: `${policyLabel({ namespace, name: policy })}/${limit}`,
     unit: UNITS.find((known) => known === unit),
     per: per === '' ? [] : per.split('+'),
   };

@@ -74,7 +74,14 @@ export class HourSums {
     const key = keyOf(names, hourMs);
     const { namespace, agent, user, session, tool, model, upstream } = names;
     const row = this.#rows.get(key) ?? {
-      ...{ hourMs, namespace, agent, user, session, tool, model, upstream },
+      hourMs,
+      namespace,
+      agent,
+      user,
+      session,
+      tool,
+      model,
+      upstream,
       ...NO_AMOUNTS,
     };
     this.#rows.set(key, row);

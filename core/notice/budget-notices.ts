@@ -113,7 +113,8 @@ function toCommon(
     kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
     labels: {
       ...(rule.namespace !== undefined && { namespace: rule.namespace }),
-      ...{ policy: policyLabel(policyOf(rule)), limit: rule.limit },
+      policy: policyLabel(policyOf(rule)),
+      limit: rule.limit,
       ...(!isUsedUp && { band: String(percent) }),
     },
     occasion: `${keeper} ${rule.id} ${untilMs}`,

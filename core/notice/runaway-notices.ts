@@ -36,7 +36,9 @@ export class RunawayNotices {
       kind: 'FlyballRunaway',
       labels: { namespace, ...(agent !== '' && { agent }), rule },
       occasion: String(hourOf(wallMs)),
-      ...{ cause: sentences, wayOut: WAY_OUT, untilMs: wallMs + RUNAWAY_NOTICE_MS },
+      cause: sentences,
+      wayOut: WAY_OUT,
+      untilMs: wallMs + RUNAWAY_NOTICE_MS,
     });
   }
 

@@ -47,7 +47,10 @@ export function sumUpByNamespace(
     const where = namespace === undefined ? '' : ` in ${namespace}`;
     return [
       {
-        ...{ kind, group, isSummary: true, wayOut },
+        kind,
+        group,
+        isSummary: true,
+        wayOut,
         labels: namespace === undefined ? {} : { namespace },
         occasion: `${hourOf(wallMs)} ${stepOf(all.length)}`,
         cause: `${withCommas(String(all.length))} ${words}${where}. One of them: ${first.cause}`,

@@ -70,7 +70,9 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
     const more =
       budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
     return {
-      ...{ ...toAuthor(by), on: budget ? partsOfRule(budget.rule).name : policy, reason: '' },
+      ...toAuthor(by),
+      on: budget ? partsOfRule(budget.rule).name : policy,
+      reason: '',
       what: `${state === 'denied' ? 'denied' : 'allowed'} ${agent} ${more ?? `a call of ${what}`}`,
     };
   };

@@ -33,17 +33,20 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, sce
   const blocked = cause === undefined ? null : toBlocked(cause, context);
   const decisions = scene.agents.get(toNameKey(namespace, name))?.decisions ?? [];
   return {
-    ...{ ...row, blocked, sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '' },
+    ...row,
+    blocked,
+    sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '',
     mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
     limits: scene.limitsOf(namespace, name).slice(0, MAX_LINES),
-    ...{
-      models: toParts(parts, 'model'),
-      tools: toParts(parts, 'tool'),
-      sessions: toParts(parts, 'session'),
-    },
+    models: toParts(parts, 'model'),
+    tools: toParts(parts, 'tool'),
+    sessions: toParts(parts, 'session'),
     decisions: decisions.slice(0, MAX_LINES).map((each) => ({
-      ...{ id: each.id, at: toTime(each.atMs), outcome: each.outcome },
-      ...{ call: each.subject, why: toDecisionSentence(each) },
+      id: each.id,
+      at: toTime(each.atMs),
+      outcome: each.outcome,
+      call: each.subject,
+      why: toDecisionSentence(each),
     })),
     acts: toActRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
@@ -69,7 +72,8 @@ function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state,
 function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
   return parts[by]
     .map((row) => ({
-      ...{ name: row[by] ?? UNKNOWN, today: row.spendMicros },
+      name: row[by] ?? UNKNOWN,
+      today: row.spendMicros,
       calls: row.calls + (by === 'tool' ? row.askedTools : 0),
       guessed: row.guessedMicros || undefined,
     }))

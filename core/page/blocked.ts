@@ -77,7 +77,10 @@ function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & Sen
   const { by, target } = stop;
   const id = idOfTarget(target, context);
   const line = {
-    ...{ ...NOTHING, reason: 'STOPPED', until: toIso(stop.untilMs), target: describeTarget(target) },
+    ...NOTHING,
+    reason: 'STOPPED',
+    until: toIso(stop.untilMs),
+    target: describeTarget(target),
     sentence: toStoppedSentence(stop, isWhole(target) && agents.length > 0, context),
   };
   if (typeof by !== 'string')
@@ -88,7 +91,9 @@ function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & Sen
       mayAct: false,
     };
   return {
-    ...{ ...line, id, since: 'atMs' in stop ? toIso(stop.atMs) : null },
+    ...line,
+    id,
+    since: 'atMs' in stop ? toIso(stop.atMs) : null,
     by: target.runaway === undefined ? { person: fromAuthor(by).who } : { detector: by },
     mayAct: reaches(context.acts, namespaceOfStop(stop)),
   };
@@ -103,7 +108,10 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext
   const per = budget === undefined ? [] : partsOfRule(budget.rule).per;
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
   return {
-    ...{ ...NOTHING, reason: 'APPROVAL_PENDING', since: toIso(fromMs), answerBy: toIso(untilMs) },
+    ...NOTHING,
+    reason: 'APPROVAL_PENDING',
+    since: toIso(fromMs),
+    answerBy: toIso(untilMs),
     id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
     sentence: toAsksSentence(first, limit && { ...limit.row, per }, context),
     limit: limit?.row ?? null,
@@ -123,7 +131,10 @@ function toDenied(
     used: limit?.row.used,
   };
   return {
-    ...{ ...NOTHING, reason, since: toIso(denial.atMs), until: toIso(untilMs) },
+    ...NOTHING,
+    reason,
+    since: toIso(denial.atMs),
+    until: toIso(untilMs),
     id: context.toId([reason, denial.policy, denial.limit].join('\n')),
     sentence: toDeniedSentence({ ...denial, untilMs }, allowance, context),
     limit: limit?.row ?? null,

@@ -148,7 +148,9 @@ function findRequests(
     const [{ budget, policy }] = requests;
     const rule = budget && partsOfRule(budget.rule);
     return {
-      ...{ state: 'asks', requests, agents: distinct(named.map(toNamed)) },
+      state: 'asks',
+      requests,
+      agents: distinct(named.map(toNamed)),
       untilMs: Math.min(...requests.map(({ untilMs }) => untilMs)),
       limit: rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key)),
     };

@@ -19,7 +19,8 @@ export function daysAt({ wallMs, timeZone }: ZonedMoment): Days {
   const date = Temporal.Instant.fromEpochMilliseconds(wallMs).toZonedDateTimeISO(timeZone).toPlainDate();
   const startOf = (days: number): number => date.add({ days }).toZonedDateTime(timeZone).epochMilliseconds;
   const dayAt = (days: number): Day => ({
-    ...{ fromMs: startOf(days), toMs: startOf(days + 1) },
+    fromMs: startOf(days),
+    toMs: startOf(days + 1),
     isWeekend: date.add({ days }).dayOfWeek > 5,
   });
   const left = date.daysInMonth - date.day + 1;

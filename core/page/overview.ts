@@ -37,7 +37,9 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     at: toTime(context.wallMs),
     sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
-    ...{ namespaces: spending.namespaces, agents: spending.agents, hours: spending.hours },
+    namespaces: spending.namespaces,
+    agents: spending.agents,
+    hours: spending.hours,
     limits: scene.limits.count,
     headline: { blocked: blocked.size, asking: firsts.filter((cause) => cause.state === 'asks').length },
     month: toMonth(scene, spending),
@@ -55,7 +57,10 @@ function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending)
   const guessedDays = spending.guessed.slice(-days.length);
   const onTop = (amounts: readonly number[]): number[] => amounts.map((amount) => spent + amount);
   return {
-    ...{ from: toTime(month.fromMs), to: toTime(month.toMs), spent, days },
+    from: toTime(month.fromMs),
+    to: toTime(month.toMs),
+    spent,
+    days,
     budget: findBudget(scene, spent),
     forecast: rest && { low: onTop(rest.low), mid: onTop(rest.mid), high: onTop(rest.high) },
     guessedDays: sumOf(guessedDays) > 0 ? guessedDays : undefined,

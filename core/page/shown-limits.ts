@@ -106,7 +106,14 @@ function toRow(view: KeyView, { acts, toId }: ViewerContext): LimitRow {
   const hasKey = used > 0 || Object.keys(key).length > 0;
   return {
     id: toId(JSON.stringify([policy, name, key, view.verifiedUser])),
-    ...{ policy, name, key, unit, period, windowSeconds, isShadow, usedUpAt: null },
+    policy,
+    name,
+    key,
+    unit,
+    period,
+    windowSeconds,
+    isShadow,
+    usedUpAt: null,
     // A rate with a burst is shown by its rate, with the used fraction of its bucket.
     ...(period === null && quota > 0
       ? { quota: steps(view.quota), used: Math.round((used / quota) * steps(view.quota)) }

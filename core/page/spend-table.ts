@@ -144,7 +144,9 @@ export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, sc
 
 export function toSpendRow({ past, ...tally }: Tally, by: Grouping, scene: Scene): SpendRow {
   return {
-    ...{ ...tally, days: [...past, tally.today], limit: fullestOf(tally, by, scene) ?? null },
+    ...tally,
+    days: [...past, tally.today],
+    limit: fullestOf(tally, by, scene) ?? null,
     state: by === 'agent' ? scene.stateOf(tally.namespace, tally.name) : null,
   };
 }

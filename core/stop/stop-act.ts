@@ -38,7 +38,10 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
 /** As JSON data, in format 1 of docs/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
 export function toActData({ kind, atMs, by, target, untilMs, reason }: StopAct): object {
   return {
-    ...{ act: kind, at: toTimestamp(atMs - (atMs % 1_000)), by, target },
+    act: kind,
+    at: toTimestamp(atMs - (atMs % 1_000)),
+    by,
+    target,
     ...(Number.isFinite(untilMs) && { until: toTimestamp(untilMs) }),
     ...(reason !== '' && { reason }),
   };

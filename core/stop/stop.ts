@@ -46,7 +46,10 @@ export function denyStopped(stop: Stop, reason: 'STOPPED' | 'INTERRUPTED'): Deni
   const who = typeof by === 'string' ? by : `the policy ${by.name}`;
   const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
   return {
-    ...{ class: 'FORBIDDEN', reason, waitMs: 0, violations: [] },
+    class: 'FORBIDDEN',
+    reason,
+    waitMs: 0,
+    violations: [],
     ...(typeof by !== 'string' && { policy: by }),
     detail: `Stopped by ${who}${until}${stop.reason === '' ? '' : `: ${stop.reason}`}`,
   };

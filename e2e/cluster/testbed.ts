@@ -55,7 +55,9 @@ async function makeVolumes(
     'cd "$(dirname "$KUBECONFIG")" && for i in 1 2 3 4 5 6 7 8; do mkdir -m 777 volume$i && echo "$PWD/volume$i"; done';
   const folders = (await run('enter', ['sh', '-c', make])).trim().split('\n');
   const items = folders.map((path, at) => ({
-    ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: `volume${at + 1}` } },
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata: { name: `volume${at + 1}` },
     spec: { capacity: { storage: '8Gi' }, accessModes: ['ReadWriteOnce'], hostPath: { path } },
   }));
   return JSON.stringify({ apiVersion: 'v1', kind: 'List', items });

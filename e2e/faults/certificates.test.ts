@@ -23,7 +23,9 @@ beforeAll(async () => {
     await createAuthority(DAY_MS, wallMs - HOUR_MS + 2 * MINUTE_MS),
   ];
   const secret = {
-    ...{ apiVersion: 'v1', kind: 'Secret', metadata: { name: AUTHORITY_SECRET, namespace: 'flyball' } },
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name: AUTHORITY_SECRET, namespace: 'flyball' },
     stringData: {
       'ca.crt': authorities.map(({ cert }) => `${cert}\n`).join(''),
       'ca.key': authorities.map(({ key }) => `${key}\n`).join(''),

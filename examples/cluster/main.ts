@@ -88,7 +88,8 @@ function demandsOf(sidecars: readonly Sidecar[]): readonly Demand[] {
   return LIMITS.flatMap((limit) => {
     const half = (limit.perSecond * OVERLOAD) / 2;
     return sidecars.map((sidecar, i) => ({
-      ...{ sidecar, limit },
+      sidecar,
+      limit,
       perSecond: i === 0 ? half : half / (sidecars.length - 1),
     }));
   });

@@ -23,7 +23,8 @@ function goodputOf(agent: Agent, priority: string, top: number): Curve {
     name: agent,
     title: `${agent} (${priority}): jobs done in time`,
     of: (books, span) => jobsPerS(books, agent, 'done', span),
-    ...{ show: perS, top },
+    show: perS,
+    top,
     mark: { name: 'wanted', of: (phase) => phase.jobsPerS[agent] },
   };
 }
@@ -34,7 +35,9 @@ export const CURVES: readonly Curve[] = [
   {
     name: 'queries served',
     title: 'Database: queries served',
-    ...{ of: servedPerS, show: perS, top: 120 },
+    of: servedPerS,
+    show: perS,
+    top: 120,
     mark: { name: 'capacity', of: capacityOf },
   },
   {

@@ -166,8 +166,13 @@ function toGapEntry({ head, policies }: RegistryReading, options: RestoreOptions
   const revision = revisionAfter(head);
   const nextRevision = Math.max(revision + 1, Math.ceil(clock.wallMs() / MS_PER_REVISION));
   return {
-    ...{ revision, at: new Date(clock.wallMs()).toISOString(), by, lineage: head.lineage },
-    ...{ changes: [], digest: policies.digest, previous: head.entry },
+    revision,
+    at: new Date(clock.wallMs()).toISOString(),
+    by,
+    lineage: head.lineage,
+    changes: [],
+    digest: policies.digest,
+    previous: head.entry,
     gap: { since: new Date(from.takenMs).toISOString(), nextRevision, spentPercent },
   };
 }

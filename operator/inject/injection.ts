@@ -231,7 +231,8 @@ function patchContainers(
 ) {
   const { capture } = podKeys;
   const route = ({ path, container }: ContainerPlace) => ({
-    ...{ path, container },
+    path,
+    container,
     ...routeProviders(container, usedBy(container, providers, podKeys), podKeys, originals),
   });
   const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);

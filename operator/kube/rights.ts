@@ -58,15 +58,19 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
       REVIEW_ACCESS,
       {
-        ...{ group: 'admissionregistration.k8s.io', resources: ['mutatingwebhookconfigurations'] },
-        ...{ names: [service], verbs: ['get', 'patch'] },
+        group: 'admissionregistration.k8s.io',
+        resources: ['mutatingwebhookconfigurations'],
+        names: [service],
+        verbs: ['get', 'patch'],
       },
       { group: 'rbac.authorization.k8s.io', resources: ['clusterroles'], names: [service], verbs: ['get'] },
     ],
     own: [
       { group: '', resources: ['secrets'], verbs: ['create'] },
       {
-        ...{ group: '', resources: ['secrets'], names: secretsOf({ ownEtcd }) },
+        group: '',
+        resources: ['secrets'],
+        names: secretsOf({ ownEtcd }),
         verbs: ['get', 'update', 'patch', 'delete'],
       },
       { group: '', resources: ['configmaps'], names: [uninstallHookOf(service)], verbs: ['get'] },

@@ -105,7 +105,13 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const replica = await startReplica(
     { ...settings, actor: 'kubernetes', isOnCluster: true },
     {
-      ...{ store, access, log, telemetry, page, source: policies, policiesRead: () => undefined },
+      store,
+      access,
+      log,
+      telemetry,
+      page,
+      source: policies,
+      policiesRead: () => undefined,
       checks: () => [checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
     },

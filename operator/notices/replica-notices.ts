@@ -45,7 +45,12 @@ export class ReplicaNotices {
     });
     lifecycle.onStop('stops of notices', end, 0);
     this.#sender = new NoticeSender(settings, {
-      ...{ clock, log, metrics, limits, source: 'flyball', keeper: '' },
+      clock,
+      log,
+      metrics,
+      limits,
+      source: 'flyball',
+      keeper: '',
       sent: new StoredSent(store, clock),
       elsewhere: () => toElsewhere(limits),
       stops: () => stops,

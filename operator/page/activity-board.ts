@@ -92,8 +92,11 @@ export class ActivityBoard {
 /** `parts` must not be empty. */
 function merge(parts: readonly AgentActivity[]): AgentActivity {
   return parts.reduce((a, b) => ({
-    ...{ namespace: a.namespace, agent: a.agent, lastAllowedMs: Math.max(a.lastAllowedMs, b.lastAllowedMs) },
-    ...{ openCalls: a.openCalls + b.openCalls, heldCalls: a.heldCalls + b.heldCalls },
+    namespace: a.namespace,
+    agent: a.agent,
+    lastAllowedMs: Math.max(a.lastAllowedMs, b.lastAllowedMs),
+    openCalls: a.openCalls + b.openCalls,
+    heldCalls: a.heldCalls + b.heldCalls,
     decisions: a.decisions
       .concat(b.decisions)
       .sort((x, y) => y.atMs - x.atMs)

@@ -36,7 +36,9 @@ export class PageData {
     });
     this.source = createPageSource(replica, {
       ...options,
-      ...{ history: this.#history.reader, board: this.#board, limits: this.#limits },
+      history: this.#history.reader,
+      board: this.#board,
+      limits: this.#limits,
       policies: () => shards.policies,
     });
   }

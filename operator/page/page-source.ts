@@ -47,7 +47,9 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
     const revision = registry?.kind === 'current' ? registry.policies.revision : 0;
     const { agents } = board;
     return {
-      ...{ ...limits, revision, agents },
+      ...limits,
+      revision,
+      agents,
       ...countSidecars(sidecars, revision, board),
       stops: activeAt([...acts, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
       approvals: approvals.filter((approval) => approval.state === 'open'),

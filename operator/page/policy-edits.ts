@@ -11,8 +11,11 @@ export async function readPolicyEdits(store: Pick<Store, 'read'>): Promise<Polic
   const { entries } = await store.read(AUDIT_PREFIX);
   return entriesOf(entries.map(({ value }) => value)).flatMap(({ at, by, revision, changes }) =>
     changes.map((change) => ({
-      ...{ atMs: Date.parse(at), by: change.by ?? by, revision },
-      ...{ policy: toLabel(change.policy), change: kindOf(change) },
+      atMs: Date.parse(at),
+      by: change.by ?? by,
+      revision,
+      policy: toLabel(change.policy),
+      change: kindOf(change),
     })),
   );
 }

@@ -58,7 +58,9 @@ export class Collector {
     const url = `${this.#endpoint.href.replace(/\/+$/, '')}/v1/${signal}`;
     const httpAgentOptions = {
       // The timeout of an exporter begins only once it is connected.
-      ...{ keepAlive: true, timeout: this.timeoutMs, signal: this.#closing.signal },
+      keepAlive: true,
+      timeout: this.timeoutMs,
+      signal: this.#closing.signal,
       ca: readPem(signal, 'CERTIFICATE'),
       cert: readPem(signal, 'CLIENT_CERTIFICATE'),
       key: readPem(signal, 'CLIENT_KEY'),

@@ -8,7 +8,9 @@ import type { SettingsOf, SettingsTable } from '../settings.ts';
 export function ratio(): SettingParser<number> {
   const hint = 'a number from 0 to 1, such as 0.01';
   return {
-    ...{ form: 'RATIO', hint, secret: false },
+    form: 'RATIO',
+    hint,
+    secret: false,
     parse: (text) =>
       /^(?:\d+\.?\d*|\.\d+)(?:e-\d+)?$/i.test(text) && Number(text) <= 1
         ? { kind: 'valid', value: Number(text) }

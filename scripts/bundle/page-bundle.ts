@@ -25,9 +25,12 @@ const pageFiles: Plugin = {
 /** For rolldown's `build`: writes the three files to `dist/dashboard` under `root`. */
 export function pageBundle(root: string): BuildOptions {
   return {
-    ...{ input: join(SOURCE, 'main.tsx'), platform: 'browser', plugins: [pageFiles] },
+    input: join(SOURCE, 'main.tsx'),
+    platform: 'browser',
+    plugins: [pageFiles],
     // Not from tsconfig.json, whose references would have to be resolved first.
-    ...{ tsconfig: false, transform: { jsx: { runtime: 'automatic', importSource: 'preact' } } },
+    tsconfig: false,
+    transform: { jsx: { runtime: 'automatic', importSource: 'preact' } },
     output: {
       dir: join(root, 'dist/dashboard'),
       entryFileNames: 'page.js',

@@ -23,27 +23,27 @@ const ENTRIES = {
 /** For rolldown's `build`: replaces `folder`. */
 export function programBundle(folder: string): BuildOptions {
   return {
-    ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_MODULES }, preserveEntrySignatures: 'allow-extension' },
+    cwd: ROOT,
+    input: { ...ENTRIES, ...LATE_MODULES },
+    preserveEntrySignatures: 'allow-extension',
     platform: 'node',
     plugins: [ETCD_CONTRACTS, ON_FIRST_USE, PLAIN_EXPORTS, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },
     output: {
-      ...{
-        dir: folder,
-        cleanDir: true,
-        entryFileNames: '[name].cjs',
-        chunkFileNames: fileNameOf,
-      },
-      ...{
-        format: 'cjs',
-        strict: true,
-        exports: 'named',
-        // V8 would add a shortened name to the frames of a stack: `runProgram [as n]`.
-        minifyInternalExports: false,
-        sourcemap: 'hidden',
-        sourcemapExcludeSources: true,
-      },
-      ...{ postBanner: WRAPPER.start, postFooter: WRAPPER.end, dynamicImportInCjs: false },
+      dir: folder,
+      cleanDir: true,
+      entryFileNames: '[name].cjs',
+      chunkFileNames: fileNameOf,
+      format: 'cjs',
+      strict: true,
+      exports: 'named',
+      // V8 would add a shortened name to the frames of a stack: `runProgram [as n]`.
+      minifyInternalExports: false,
+      sourcemap: 'hidden',
+      sourcemapExcludeSources: true,
+      postBanner: WRAPPER.start,
+      postFooter: WRAPPER.end,
+      dynamicImportInCjs: false,
       codeSplitting: { groups: [sidecarFiles()] },
       // V8 keeps the source in memory, at two bytes a character if any character is outside Latin-1. Names and line
       // breaks are kept for stack traces.
@@ -64,7 +64,9 @@ const COMMON_JS: Plugin = {
 /** For rolldown's `build`, after the program bundle: the files that Node is started with. */
 export function launcherBundles(folder: string): BuildOptions[] {
   return Object.keys(ENTRIES).map((name) => ({
-    ...{ input: { [name]: join(ROOT, 'cli/launcher/main.ts') }, platform: 'node', plugins: [COMMON_JS] },
+    input: { [name]: join(ROOT, 'cli/launcher/main.ts') },
+    platform: 'node',
+    plugins: [COMMON_JS],
     output: { dir: folder, format: 'cjs', strict: true },
   }));
 }
@@ -89,7 +91,8 @@ function sidecarFiles(): CodeSplittingGroup {
     return all;
   };
   return {
-    ...{ debugName: 'sidecar', includeDependenciesRecursively: false },
+    debugName: 'sidecar',
+    includeDependenciesRecursively: false,
     name: (id, context) => {
       names ??= nameAll(context);
       return names.get(id);

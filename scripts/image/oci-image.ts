@@ -49,7 +49,8 @@ export async function writeImage({ name, layers, command, user }: Image, file: s
     for (const layer of layers) descriptors.push(await addLayer(blobs, layer));
     const platform = { architecture: process.arch === 'x64' ? 'amd64' : process.arch, os: 'linux' };
     const config = addJson(blobs, `${OCI}.config.v1+json`, {
-      ...{ created: '1970-01-01T00:00:00Z', ...platform },
+      created: '1970-01-01T00:00:00Z',
+      ...platform,
       rootfs: { type: 'layers', diff_ids: descriptors.map(({ digest }) => digest) },
       config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'] },
     });

@@ -32,9 +32,13 @@ export async function writePlugin(file: string): Promise<void> {
   try {
     const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
     const settings = {
-      ...{ main: 'main.js', mainFormat: 'module', assets: { version: 'version' }, output: resolve(file) },
+      main: 'main.js',
+      mainFormat: 'module',
+      assets: { version: 'version' },
+      output: resolve(file),
       // NODE_OPTIONS of the user are meant for their own programs.
-      ...{ execArgvExtension: 'none', disableExperimentalSEAWarning: true },
+      execArgvExtension: 'none',
+      disableExperimentalSEAWarning: true,
     };
     writeFileSync(join(folder, 'main.js'), (await bundlePlugin()).code);
     writeFileSync(join(folder, 'version'), version);

@@ -96,7 +96,9 @@ class AgentRelay implements CallRelay {
     }
     const { allowed } = call;
     remoteTasks.follow(this.#endpoint, {
-      ...{ caller: taskCallerOf(allowed.call), upstream: upstream.name, tool: allowed.call.tool },
+      caller: taskCallerOf(allowed.call),
+      upstream: upstream.name,
+      tool: allowed.call.tool,
       user: allowed.call.user,
       remoteId: task.id,
       agent: new RemoteAgent(upstream.dispatcher, a2a, sent),

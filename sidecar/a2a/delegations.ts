@@ -221,7 +221,9 @@ function toPayer(value: unknown): Payer | undefined {
   const { agent, user, session, policies } = value;
   if (!isId(agent) || !isId(user) || !isId(session) || !Array.isArray(policies)) return undefined;
   return {
-    ...{ agent, user, session },
+    agent,
+    user,
+    session,
     policies: policies.filter((label) => typeof label === 'string'),
     agentListed: value.agentListed === true,
     userVerified: value.userVerified === true,

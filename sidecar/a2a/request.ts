@@ -189,7 +189,11 @@ function toBody(
 function toDetails(backpressure: ReturnType<typeof toBackpressure>): object[] {
   const { decisionId, reason, action, retryable, retryAfterMs } = backpressure;
   const metadata = {
-    ...{ decisionId, reason, action, class: backpressure.class, retryable: String(retryable) },
+    decisionId,
+    reason,
+    action,
+    class: backpressure.class,
+    retryable: String(retryable),
     ...(retryAfterMs !== null && { retryAfterMs: String(retryAfterMs) }),
   };
   const info = {

@@ -158,7 +158,13 @@ export class ForwardProxy implements ForwardFrontEnd {
     }
     const { agent, run } = caller;
     const target: UpstreamTarget = {
-      ...{ kind: 'upstream', agent, run, path, below: 'origin', pathAndQuery, isAbsolute: true },
+      kind: 'upstream',
+      agent,
+      run,
+      path,
+      below: 'origin',
+      pathAndQuery,
+      isAbsolute: true,
       upstream: named?.name ?? host.name,
       address: upstream.name,
     };

@@ -177,7 +177,10 @@ export class Tunnel implements TrackedRequest {
       actual: this.#sides ? actualOf({ kind: 'ran', ranMs: allowed.ranMs }) : UNSENT,
       status: failure ? httpStatusOf(failure) : this.#sides ? 200 : 0,
       failure: failure?.reason,
-      ...{ usage: undefined, spendMicros: undefined, estimated: false, estimateError: undefined },
+      usage: undefined,
+      spendMicros: undefined,
+      estimated: false,
+      estimateError: undefined,
     });
   }
 

@@ -40,7 +40,11 @@ export function openNotices(
   const place = settings.state ?? budgets?.path;
   const folder = recordFolder ?? place;
   const sender = new NoticeSender(settings, {
-    ...{ clock, log, metrics, limits: governor.views, source: hostname() },
+    clock,
+    log,
+    metrics,
+    limits: governor.views,
+    source: hostname(),
     // Unsaved budgets start from zero in each process, so each process gets its own id.
     keeper: place === undefined ? randomUUID() : resolve(place),
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),

@@ -55,8 +55,11 @@ export class AddressMatcher {
   constructor(destinations: readonly Destination[], names: DnsResolver, clock: Clock) {
     const distinct = new Map(destinations.map((each) => [JSON.stringify(each), each]));
     this.#entries = [...distinct.values()].map((destination) => ({
-      ...{ destination, networks: toBlockList(destination.networks) },
-      ...{ addresses: new Map(), alone: [], askedMs: Number.NEGATIVE_INFINITY },
+      destination,
+      networks: toBlockList(destination.networks),
+      addresses: new Map(),
+      alone: [],
+      askedMs: Number.NEGATIVE_INFINITY,
     }));
     this.#names = names;
     this.#clock = clock;

@@ -56,7 +56,10 @@ export function toPodRoutes(
     .filter(({ upstream }) => !providers.some(({ url }) => url?.origin === upstream.origin))
     .map(({ upstream, address, port }) => ({
       upstream: providerOf(providers, upstream.name)?.name ?? upstream.name,
-      ...{ host: address, port, isAlone: isAloneAt(upstream, address, port), networks: [] },
+      host: address,
+      port,
+      isAlone: isAloneAt(upstream, address, port),
+      networks: [],
     }));
   return {
     destinations: [...outside, ...usual],

@@ -51,7 +51,12 @@ export function openPastWatch(
     const { PastWatch } = await import('./past-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
     const watch = new PastWatch({
-      ...{ ownPort, folder: '/proc/net', own, clock, log, metrics },
+      ownPort,
+      folder: '/proc/net',
+      own,
+      clock,
+      log,
+      metrics,
       routes: toPodRoutes([...upstreams.values()], providers, findProxy(settings)),
       record: await TrafficRecord.open(podState, clock, log),
       callers: () => ({ hasCalled: hasCalled(), excused: [...excused] }),

@@ -63,8 +63,12 @@ export class CallHistory {
       const { lastAllowedMs = 0, decisions = [] } = this.#agents.get(agent) ?? {};
       const { open = 0, held = 0 } = openByAgent.get(agent) ?? {};
       return {
-        ...{ namespace: this.#namespace, agent, lastAllowedMs },
-        ...{ openCalls: open, heldCalls: held, decisions: decisions.toReversed() },
+        namespace: this.#namespace,
+        agent,
+        lastAllowedMs,
+        openCalls: open,
+        heldCalls: held,
+        decisions: decisions.toReversed(),
       };
     });
   }

@@ -83,7 +83,10 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {
-    ...{ recorder, history, reopenLog, sums: calls.sums },
+    recorder,
+    history,
+    reopenLog,
+    sums: calls.sums,
     activity: (openByAgent) => {
       recorder.flush();
       return calls.activity(openByAgent);

@@ -79,7 +79,10 @@ export function createUpstream(name: string, url: URL, service: Service, options
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {
-    ...{ name, service, timeouts, dispatcher },
+    name,
+    service,
+    timeouts,
+    dispatcher,
     origin: url.origin,
     path: url.pathname,
     paths: { base, root, origin: '' },

@@ -35,8 +35,10 @@ export function writeLearned(directory: string, answers: readonly LearnedAnswers
   const round = (numbers: readonly number[]): number[] =>
     numbers.map((number) => Number(number.toPrecision(4)));
   const kept = [...answers, ...others].slice(0, MOST_PAIRS).map(({ agent, model, reached, ended }) => ({
-    ...{ agent, model },
-    ...{ reached: round(reached), ended: round(ended) },
+    agent,
+    model,
+    reached: round(reached),
+    ended: round(ended),
   }));
   const file = join(directory, FILE);
   const written = `${file}.${process.pid}`;

@@ -60,8 +60,10 @@ function toSource(page: OwnPageParts): PageSource {
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );
       return {
-        ...{ ...toAllLimits(governor.views), revision: governor.active.policies.revision },
-        ...{ sidecars: { connected: 1, silent: 0, behind: 0 }, stops: [...active, ...ofOthers] },
+        ...toAllLimits(governor.views),
+        revision: governor.active.policies.revision,
+        sidecars: { connected: 1, silent: 0, behind: 0 },
+        stops: [...active, ...ofOthers],
         agents: page.activity(),
         approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
       };

@@ -63,13 +63,13 @@ export class SocketPeer {
   /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
   constructor(role: Role, stream: Duplex, maxBytes: number, listener: PeerListener) {
     const options = {
-      ...{
-        autoPong: true,
-        maxPendingAutoPongs: 60,
-        closeTimeout: SLOW_CLOSING_MS,
-        allowSynchronousEvents: true,
-      },
-      ...{ maxPayload: maxBytes, maxFragments: 16 * 1_024, maxBufferedChunks: 256 * 1_024 },
+      autoPong: true,
+      maxPendingAutoPongs: 60,
+      closeTimeout: SLOW_CLOSING_MS,
+      allowSynchronousEvents: true,
+      maxPayload: maxBytes,
+      maxFragments: 16 * 1_024,
+      maxBufferedChunks: 256 * 1_024,
     };
     const socket = new Unconnected(null, undefined, options);
     socket._isServer = role === 'agent';

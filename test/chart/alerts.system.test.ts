@@ -22,10 +22,15 @@ const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
 
 /** A value a minute, for 40 minutes. */
 const WELL: Record<string, string> = {
-  ...{ [SILENCE]: '0x40', [SERVING]: '64x40', flyball_control_publisher: '1x40', [BUDGET]: '0.89x40' },
-  ...{ [ETCD]: '79x40', 'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40' },
+  [SILENCE]: '0x40',
+  [SERVING]: '64x40',
+  flyball_control_publisher: '1x40',
+  [BUDGET]: '0.89x40',
+  [ETCD]: '79x40',
+  'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40',
   'flyball_decisions_total{namespace="team",outcome="deny",class="THROTTLED"}': '0+9x40',
-  ...{ [SCRAPED]: '2x40', 'flyball_control_sidecars{policies="newest"}': '3x40' },
+  [SCRAPED]: '2x40',
+  'flyball_control_sidecars{policies="newest"}': '3x40',
   'apiserver_admission_webhook_fail_open_count{name="other.example.com"}': '0+1x40',
   'apiserver_admission_webhook_rejection_count{name="pods.flyball.dev",error_type="no_error"}': '0+1x40',
 };
@@ -44,13 +49,14 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
   [
     'a takeover, a rollout and one failed attempt',
     {
-      ...{
-        [SERVING]: '64x5 32 64x34',
-        [SILENCE]: '0x5 40 0x34',
-        [OWNERLESS]: '_x5 1 stale',
-        [UNREADY]: '1x5 stale',
-      },
-      ...{ [DENIED]: ONCE, [FAILED]: ONCE, [UNSAVED]: ONCE, [BEHIND]: '3x2 0x38' },
+      [SERVING]: '64x5 32 64x34',
+      [SILENCE]: '0x5 40 0x34',
+      [OWNERLESS]: '_x5 1 stale',
+      [UNREADY]: '1x5 stale',
+      [DENIED]: ONCE,
+      [FAILED]: ONCE,
+      [UNSAVED]: ONCE,
+      [BEHIND]: '3x2 0x38',
     },
     {},
   ],

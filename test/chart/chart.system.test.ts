@@ -248,8 +248,10 @@ describe('the chart', () => {
     const read = readSettings(OPERATOR_SETTINGS, { flag: new Map(), env: new Map(given) });
     expect(read).toMatchObject({
       settings: {
-        ...{ advertise: { host: address, port: 15_590 }, listen: { host: '*', port: 15_590 } },
-        ...{ health: { host: '*', port: 15_592 }, webhook: { host: '*', port: 15_594 } },
+        advertise: { host: address, port: 15_590 },
+        listen: { host: '*', port: 15_590 },
+        health: { host: '*', port: 15_592 },
+        webhook: { host: '*', port: 15_594 },
       },
     });
   });
@@ -267,12 +269,14 @@ describe('the chart', () => {
     const ca = { FLYBALL_ETCD_CA: '/etc/etcd/ca.crt' };
     expect(environmentOf()).toEqual(etcd);
     expect(environmentOf('etcd.tlsSecret=tls')).toEqual({
-      ...{ ...etcd, ...ca },
+      ...etcd,
+      ...ca,
       FLYBALL_ETCD_CERT: '/etc/etcd/tls.crt',
       FLYBALL_ETCD_KEY: '/etc/etcd/tls.key',
     });
     expect(environmentOf('etcd.tlsSecret=tls', 'etcd.userSecret=user')).toEqual({
-      ...{ ...etcd, ...ca },
+      ...etcd,
+      ...ca,
       FLYBALL_ETCD_USER: { secretKeyRef: { name: 'user', key: 'username' } },
       FLYBALL_ETCD_PASSWORD: { secretKeyRef: { name: 'user', key: 'password' } },
     });

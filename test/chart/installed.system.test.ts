@@ -113,11 +113,22 @@ describe('a namespace that enforces', () => {
     inject: 'true',
     agent: 'coder',
     upstreams: 'mail=http://mail.tools:9000',
-    ...{ providerKeys: 'openai=llm,gemini=llm/google', upstreamCa: 'company', decisionLog: 'true' },
-    ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1m', streamTimeout: '1m' },
-    ...{ connectTimeout: '1m', requestTimeout: '1m', headersTimeout: '1m', grace: '1m' },
+    providerKeys: 'openai=llm,gemini=llm/google',
+    upstreamCa: 'company',
+    decisionLog: 'true',
+    strictCaps: 'keep',
+    maxBody: '64MiB',
+    upstreamTimeout: '1m',
+    streamTimeout: '1m',
+    connectTimeout: '1m',
+    requestTimeout: '1m',
+    headersTimeout: '1m',
+    grace: '1m',
     taskWebhooks: 'http://agent.agents:8080/hooks',
-    ...{ websockets: 'off', forwardProxy: 'true', capture: 'all', awsSigning: 'any' },
+    websockets: 'off',
+    forwardProxy: 'true',
+    capture: 'all',
+    awsSigning: 'any',
     cpuLimit: '1',
   };
   // An annotation that has no value here is not valid, so that none is forgotten.
@@ -223,7 +234,8 @@ describe('a namespace that enforces', () => {
 
   it('takes a pod of 30 containers that each have 8 sources of variables', async () => {
     const containers = Array.from({ length: 30 }, (_, at) => ({
-      ...{ name: `agent-${at}`, image: 'example.com/agent:1' },
+      name: `agent-${at}`,
+      image: 'example.com/agent:1',
       envFrom: Array.from({ length: 8 }, (__, source) => ({ configMapRef: { name: `c${at}-${source}` } })),
     }));
     const pod = injected({ metadata: { name: 'agent' }, spec: { ...podOf().spec, containers } });
@@ -235,7 +247,9 @@ describe('a namespace that enforces', () => {
     expect(await create(injected(podOf()), '')).toMatchObject({ status: 201 });
     const patch = (path: string, body: unknown): Promise<ApiAnswer> =>
       server.call({
-        ...{ method: 'PATCH', path: `/api/v1/namespaces/agents/pods/agent${path}`, body },
+        method: 'PATCH',
+        path: `/api/v1/namespaces/agents/pods/agent${path}`,
+        body,
         contentType: 'application/strategic-merge-patch+json',
       });
     const run = (image: string): unknown => ({ spec: { initContainers: [{ name: 'flyball', image }] } });

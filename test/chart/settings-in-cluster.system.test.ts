@@ -18,11 +18,24 @@ import { createIssuer } from '../sidecar/identity/token-issuer.ts';
 import { find, type Manifest, parse, template } from './chart.ts';
 
 const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
-  ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
-  ...{ providerKeys: 'openai=llm', upstreamCa: 'company', decisionLog: 'true', websockets: 'off' },
-  ...{ awsSigning: 'any', forwardProxy: 'true', capture: 'all' },
-  ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
-  ...{ connectTimeout: '3s', requestTimeout: '4s', headersTimeout: '6s', grace: '7s' },
+  agent: 'coder',
+  upstreams: 'mail=http://mail',
+  taskWebhooks: 'http://agent/hooks',
+  providerKeys: 'openai=llm',
+  upstreamCa: 'company',
+  decisionLog: 'true',
+  websockets: 'off',
+  awsSigning: 'any',
+  forwardProxy: 'true',
+  capture: 'all',
+  strictCaps: 'keep',
+  maxBody: '64MiB',
+  upstreamTimeout: '1s',
+  streamTimeout: '2s',
+  connectTimeout: '3s',
+  requestTimeout: '4s',
+  headersTimeout: '6s',
+  grace: '7s',
 };
 
 /** Longer than other settings may be, and with what Kubernetes takes for variables. */
@@ -34,12 +47,13 @@ const PRICES = JSON.stringify({ extends: 'built-in', date: '2026-12-24', models:
 const VALUES = {
   otlp: { endpoint: 'http://collector:4318' },
   sidecar: {
-    ...{
-      prices: PRICES,
-      unpricedModels: 'deny',
-      userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
-    },
-    ...{ userTokenHeader: 'x-who', userClaim: 'email', userIssuer: 'us', userAudience: 'agents' },
+    prices: PRICES,
+    unpricedModels: 'deny',
+    userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
+    userTokenHeader: 'x-who',
+    userClaim: 'email',
+    userIssuer: 'us',
+    userAudience: 'agents',
   },
 };
 
@@ -108,8 +122,14 @@ describe('in a cluster', () => {
   it('sidecars read the settings from annotations and values', () => {
     const { sidecar, sent } = install(VALUES, ANNOTATIONS);
     expect(read(SIDECAR_SETTINGS, sidecar)).toMatchObject({
-      ...{ strictCaps: 'keep', maxBody: 2 ** 26, upstreamTimeout: 1_000, streamTimeout: 2_000 },
-      ...{ connectTimeout: 3_000, requestTimeout: 4_000, headersTimeout: 6_000, grace: 7_000 },
+      strictCaps: 'keep',
+      maxBody: 2 ** 26,
+      upstreamTimeout: 1_000,
+      streamTimeout: 2_000,
+      connectTimeout: 3_000,
+      requestTimeout: 4_000,
+      headersTimeout: 6_000,
+      grace: 7_000,
     });
     expect(JSON.parse(sent)).toEqual(VALUES.sidecar);
     expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });

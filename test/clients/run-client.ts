@@ -12,8 +12,11 @@ import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.t
 export const PATIENCE_MS = 180_000;
 
 const AT_AWS = {
-  ...{ AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey },
-  ...{ AWS_REGION: REGION, AWS_DEFAULT_REGION: REGION, AWS_EC2_METADATA_DISABLED: 'true' },
+  AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey,
+  AWS_REGION: REGION,
+  AWS_DEFAULT_REGION: REGION,
+  AWS_EC2_METADATA_DISABLED: 'true',
 };
 
 /** `path` is put before the usual PATH. */

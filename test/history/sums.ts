@@ -13,8 +13,17 @@ export const EVER = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER };
 
 export function sumOf(given: Partial<HourSum> = {}): HourSum {
   return {
-    ...{ hourMs: START_MS, namespace: 'default', agent: 'coder', user: 'lead', session: 's1' },
-    ...{ tool: 'unknown', model: 'gpt-5', upstream: 'openai', ...NO_AMOUNTS, calls: 1, spendMicros: 100 },
+    hourMs: START_MS,
+    namespace: 'default',
+    agent: 'coder',
+    user: 'lead',
+    session: 's1',
+    tool: 'unknown',
+    model: 'gpt-5',
+    upstream: 'openai',
+    ...NO_AMOUNTS,
+    calls: 1,
+    spendMicros: 100,
     ...given,
   };
 }
@@ -26,7 +35,10 @@ export const anySum: fc.Arbitrary<HourSum> = fc
   .record({
     ...Object.fromEntries(DIMENSIONS.map((dimension) => [dimension, name])),
     hourMs: fc.nat(71).map((hour) => START_MS + hour * HOUR_MS),
-    ...{ calls: fc.nat(9), denied: fc.nat(9), inputTokens: fc.nat(1e9), spendMicros: fc.nat(2e9) },
+    calls: fc.nat(9),
+    denied: fc.nat(9),
+    inputTokens: fc.nat(1e9),
+    spendMicros: fc.nat(2e9),
     guessedMicros: fc.nat(9),
   })
   .map(sumOf);

@@ -71,9 +71,12 @@ export async function startIdentityProvider(): Promise<IdentityProvider> {
     ],
     tokenOf,
     loginOf: (email, lastsS) => ({
-      ...{ 'idp-issuer-url': issuer, 'idp-certificate-authority': certFile },
-      ...{ 'client-id': CLIENT, 'client-secret': SECRET },
-      ...{ 'id-token': tokenOf(email, { exp: nowS() - 60 }), 'refresh-token': remember({ email, lastsS }) },
+      'idp-issuer-url': issuer,
+      'idp-certificate-authority': certFile,
+      'client-id': CLIENT,
+      'client-secret': SECRET,
+      'id-token': tokenOf(email, { exp: nowS() - 60 }),
+      'refresh-token': remember({ email, lastsS }),
     }),
     stop: () => {
       server.close().closeAllConnections();

@@ -67,11 +67,16 @@ describe('on IPv6', { timeout: 480_000 }, () => {
   /** With the variables of the chart, which writes `$(POD_IP):PORT` without brackets. */
   function startOperator(ports: OperatorPorts, first: OperatorPorts): Promise<string> {
     const env = {
-      ...{ KUBERNETES_SERVICE_HOST: '127.0.0.1', FLYBALL_REPLICA: `operator-${ports.control}` },
-      ...{ FLYBALL_ADVERTISE: `::1:${ports.control}`, FLYBALL_LISTEN: `[::1]:${ports.control}` },
-      ...{ FLYBALL_HEALTH: `[::1]:${ports.health}`, FLYBALL_WEBHOOK: `[::1]:${ports.webhook}` },
-      ...{ FLYBALL_PAGE_LISTEN: `[::1]:${ports.page}`, FLYBALL_ETCD: etcd.url.origin },
-      ...{ FLYBALL_SIDECAR_IMAGE: 'flyball:1', FLYBALL_SIDECAR_CONTROL: `https://[::1]:${first.control}` },
+      KUBERNETES_SERVICE_HOST: '127.0.0.1',
+      FLYBALL_REPLICA: `operator-${ports.control}`,
+      FLYBALL_ADVERTISE: `::1:${ports.control}`,
+      FLYBALL_LISTEN: `[::1]:${ports.control}`,
+      FLYBALL_HEALTH: `[::1]:${ports.health}`,
+      FLYBALL_WEBHOOK: `[::1]:${ports.webhook}`,
+      FLYBALL_PAGE_LISTEN: `[::1]:${ports.page}`,
+      FLYBALL_ETCD: etcd.url.origin,
+      FLYBALL_SIDECAR_IMAGE: 'flyball:1',
+      FLYBALL_SIDECAR_CONTROL: `https://[::1]:${first.control}`,
     };
     const access = [
       '--kube-api',
@@ -103,16 +108,14 @@ describe('on IPv6', { timeout: 480_000 }, () => {
       environmentOf(each, {}),
     );
     const own = {
-      ...{
-        FLYBALL_POD: name,
-        FLYBALL_NAMESPACE: 'agents',
-        FLYBALL_POD_STATE: folder.pathOf(`state-${name}`),
-      },
-      ...{
-        FLYBALL_CONTROL_CA: folder.pathOf(`ca-${name}`),
-        FLYBALL_CONTROL_TOKEN: folder.pathOf(`token-${name}`),
-      },
-      ...{ FLYBALL_PORT: `${port}`, FLYBALL_GRPC_PORT: '0', FLYBALL_HEALTH_PORT: `${health}` },
+      FLYBALL_POD: name,
+      FLYBALL_NAMESPACE: 'agents',
+      FLYBALL_POD_STATE: folder.pathOf(`state-${name}`),
+      FLYBALL_CONTROL_CA: folder.pathOf(`ca-${name}`),
+      FLYBALL_CONTROL_TOKEN: folder.pathOf(`token-${name}`),
+      FLYBALL_PORT: `${port}`,
+      FLYBALL_GRPC_PORT: '0',
+      FLYBALL_HEALTH_PORT: `${health}`,
       NODE_EXTRA_CA_CERTS: folder.pathOf('provider.pem'),
     };
     running.push(startFlyball(['serve'], { env: { ...sidecar, ...own } }));
@@ -162,8 +165,10 @@ describe('on IPv6', { timeout: 480_000 }, () => {
       },
     ];
     await ask('POST', '/apis/flyball.dev/v1alpha1/namespaces/agents/ratelimitpolicies', {
-      ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
-      ...{ metadata: { name: 'calls' }, spec: { limits } },
+      apiVersion: 'flyball.dev/v1alpha1',
+      kind: 'RateLimitPolicy',
+      metadata: { name: 'calls' },
+      spec: { limits },
     });
     const free = [...(await freePorts(8, '::1'))];
     const take = (): number => free.pop() ?? 0;

@@ -35,7 +35,8 @@ const AGENT = { containers: [{ name: 'agent', image: 'agent' }] };
 const AUDIENCE = 'flyball.dev/control-plane';
 
 const policyOf = (limit: number, annotations = {}): object => ({
-  ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
+  apiVersion: 'flyball.dev/v1alpha1',
+  kind: 'RateLimitPolicy',
   metadata: { name: 'calls', annotations },
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit, window: '1s' }] }] },
 });
@@ -73,10 +74,17 @@ describe('an operator', () => {
     await ask({ method: 'POST', path: WEBHOOKS, body: webhooksAt({ host: LOOPBACK, port }) });
     operator = await startOperator({
       settings: {
-        ...{ name: 'operator-1', namespace: 'flyball', service: 'flyball', ownEtcd: undefined },
-        ...{ listen: EVERYWHERE, advertise: { host: LOOPBACK, port: 0 } },
-        ...{ health: EVERYWHERE, webhook: { host: '*', port } },
-        ...{ kubeApi: new URL(server.url), kubeCa: server.caFile, kubeToken: folder.pathOf('token') },
+        name: 'operator-1',
+        namespace: 'flyball',
+        service: 'flyball',
+        ownEtcd: undefined,
+        listen: EVERYWHERE,
+        advertise: { host: LOOPBACK, port: 0 },
+        health: EVERYWHERE,
+        webhook: { host: '*', port },
+        kubeApi: new URL(server.url),
+        kubeCa: server.caFile,
+        kubeToken: folder.pathOf('token'),
       },
       injection: injectionSettings(),
       etcd: { urls: [etcd.url] },
@@ -132,7 +140,9 @@ describe('an operator', () => {
   it('reports the status of a policy, and does not disturb a user who applies it', async () => {
     const apply = (limit: number) =>
       ask({
-        ...{ method: 'PATCH', path: `${CALLS}?fieldManager=kubectl`, body: policyOf(limit) },
+        method: 'PATCH',
+        path: `${CALLS}?fieldManager=kubectl`,
+        body: policyOf(limit),
         contentType: 'application/apply-patch+yaml',
       });
     await apply(1);
@@ -154,7 +164,9 @@ describe('an operator', () => {
     const container = { name: sidecar?.name, image: '', imageID: '', ready: true, restartCount: 0 };
     const running = { phase: 'Running', initContainerStatuses: [{ ...container, state: { running: {} } }] };
     await ask({
-      ...{ method: 'PATCH', path: `${PODS}/${name}/status`, body: { status: running } },
+      method: 'PATCH',
+      path: `${PODS}/${name}/status`,
+      body: { status: running },
       contentType: 'application/merge-patch+json',
     });
     return pod;
@@ -165,7 +177,8 @@ describe('an operator', () => {
     const { name, uid } = mapOf(pod?.metadata);
     const boundObjectRef = { kind: 'Pod', apiVersion: 'v1', name, uid };
     const answer = await ask({
-      ...{ method: 'POST', path: '/api/v1/namespaces/agents/serviceaccounts/default/token' },
+      method: 'POST',
+      path: '/api/v1/namespaces/agents/serviceaccounts/default/token',
       body: { spec: { audiences: [audience], ...(pod !== undefined && { boundObjectRef }) } },
     });
     return String(mapOf(answer.status).token);

@@ -25,14 +25,17 @@ const RBAC = 'rbac.authorization.k8s.io';
 const OF_CHART = /^(?:CustomResourceDefinition|ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/;
 
 const inNamespace = (namespace: string, kind: string, name: string, fields = {}): object => ({
-  ...{ apiVersion: kind === 'RoleBinding' ? `${RBAC}/v1` : 'v1', kind, metadata: { name, namespace } },
+  apiVersion: kind === 'RoleBinding' ? `${RBAC}/v1` : 'v1',
+  kind,
+  metadata: { name, namespace },
   ...fields,
 });
 
 /** In team-a. */
 const bound = (role: string, ...subjects: readonly object[]): object =>
   inNamespace('team-a', 'RoleBinding', role, {
-    ...{ subjects, roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: role } },
+    subjects,
+    roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: role },
   });
 
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
@@ -67,7 +70,8 @@ describe('the page of a cluster', () => {
   async function ask(path: string, headers: Headers, body?: object) {
     const sent = body && { method: 'POST', body: JSON.stringify(body) };
     const answer = await fetch(`${page}/v1/page/${path}`, {
-      ...{ headers: { ...headers, ...(body && { 'content-type': 'application/json' }) }, ...sent },
+      headers: { ...headers, ...(body && { 'content-type': 'application/json' }) },
+      ...sent,
     });
     const [cookie = ''] = answer.headers.get('set-cookie')?.split(';') ?? [];
     return { status: answer.status, text: await answer.text(), cookie };
@@ -91,7 +95,8 @@ esac`;
 
   const plugin = (words: string, token = ''): Running =>
     startFlyball(['page', ...words.split(' ')], {
-      ...{ file: PLUGIN, env: { PATH: `${folder.path}:${process.env.PATH}`, TOKEN: token } },
+      file: PLUGIN,
+      env: { PATH: `${folder.path}:${process.env.PATH}`, TOKEN: token },
     });
 
   beforeAll(async () => {
@@ -122,12 +127,23 @@ esac`;
     const at = (port: number) => ({ host: HOST, port });
     operator = await startOperator({
       settings: {
-        ...{ name: 'operator-1', namespace: 'governance', service: 'limits', ownEtcd: undefined },
-        ...{ listen: at(0), advertise: at(0), health: at(health), webhook: at(webhook) },
-        ...{ kubeApi: new URL(server.url), kubeCa: server.caFile, kubeToken: folder.pathOf('token') },
-        ...{ page: at(port), pageUrl: new URL(PUBLIC) },
+        name: 'operator-1',
+        namespace: 'governance',
+        service: 'limits',
+        ownEtcd: undefined,
+        listen: at(0),
+        advertise: at(0),
+        health: at(health),
+        webhook: at(webhook),
+        kubeApi: new URL(server.url),
+        kubeCa: server.caFile,
+        kubeToken: folder.pathOf('token'),
+        page: at(port),
+        pageUrl: new URL(PUBLIC),
       },
-      ...{ injection: injectionSettings(), etcd: { urls: [etcd.url] }, log: SILENT },
+      injection: injectionSettings(),
+      etcd: { urls: [etcd.url] },
+      log: SILENT,
     });
     page = `http://${HOST}:${port}`;
     forwarding = createKubectl(health);

@@ -48,10 +48,13 @@ describe('a watcher of the policies of a real API server', () => {
 
   const put = (name: string, limit: number) =>
     server.call({
-      ...{ method: 'PATCH', path: `${OWN}/${name}?fieldManager=test&force=true` },
+      method: 'PATCH',
+      path: `${OWN}/${name}?fieldManager=test&force=true`,
       contentType: 'application/apply-patch+yaml',
       body: {
-        ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name } },
+        apiVersion: 'flyball.dev/v1alpha1',
+        kind: 'RateLimitPolicy',
+        metadata: { name },
         spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit, window: '1s' }] }] },
       },
     });

@@ -57,7 +57,10 @@ const resources = fc
 
 const container = (name: string, more = {}) =>
   fc.oneof({ arbitrary: resources, weight: 4 }, fc.constant({})).map((own) => ({
-    ...{ name, image: 'agent', resources: own, ...more },
+    name,
+    image: 'agent',
+    resources: own,
+    ...more,
   }));
 
 const specs = fc
@@ -98,8 +101,10 @@ describe('a pod that is admitted without a sidecar', () => {
       // As its controller would.
       const used = Object.fromEntries(Object.keys(HARD).map((each) => [each, '0']));
       await server.call({
-        ...{ method: 'PATCH', path: `/api/v1/namespaces/${name}/resourcequotas/bounds/status` },
-        ...{ body: { status: { hard: HARD, used } }, contentType: 'application/merge-patch+json' },
+        method: 'PATCH',
+        path: `/api/v1/namespaces/${name}/resourcequotas/bounds/status`,
+        body: { status: { hard: HARD, used } },
+        contentType: 'application/merge-patch+json',
       });
     }
   });

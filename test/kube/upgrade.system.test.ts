@@ -79,9 +79,17 @@ async function upgrade(server: ApiServer) {
     etcd: { urls: [etcd.url] },
     injection: injectionSettings(),
     settings: {
-      ...{ kubeToken: folder.pathOf('token'), kubeCa: server.caFile, kubeApi: new URL(server.url) },
-      ...{ listen: free, advertise: free, health: free, webhook: { host, port } },
-      ...{ ownEtcd: undefined, service: 'flyball', namespace: 'flyball', name: 'upgraded' },
+      kubeToken: folder.pathOf('token'),
+      kubeCa: server.caFile,
+      kubeApi: new URL(server.url),
+      listen: free,
+      advertise: free,
+      health: free,
+      webhook: { host, port },
+      ownEtcd: undefined,
+      service: 'flyball',
+      namespace: 'flyball',
+      name: 'upgraded',
     },
   });
   onTestFinished(() => operator.close());
@@ -102,7 +110,9 @@ async function startSidecarWith(documents: readonly string[]) {
   const terminal = { err: (text: string) => void said.push(text) } as never;
   const policiesChanged = announcePolicies({ settings, terminal });
   const sidecar = await startControlled([control.address], {
-    ...{ policiesChanged, workload: { tenant: 'default' }, upstreams: { web: '/tools' } },
+    policiesChanged,
+    workload: { tenant: 'default' },
+    upstreams: { web: '/tools' },
   });
   return { sidecar, said };
 }

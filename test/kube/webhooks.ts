@@ -23,11 +23,14 @@ export function webhooksAt(address: HostPort, trusted = ''): object {
   });
   const pods = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] };
   const policies = {
-    ...{ apiGroups: ['flyball.dev'], apiVersions: ['*'], operations: ['CREATE', 'UPDATE', 'DELETE'] },
+    apiGroups: ['flyball.dev'],
+    apiVersions: ['*'],
+    operations: ['CREATE', 'UPDATE', 'DELETE'],
     resources: ['ratelimitpolicies', 'clusterratelimitpolicies'],
   };
   return {
-    ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
+    apiVersion: 'admissionregistration.k8s.io/v1',
+    kind: 'MutatingWebhookConfiguration',
     metadata: { name: 'flyball' },
     webhooks: [
       { name: 'namespaces.flyball.dev', ...common, ...client('/pods'), rules: [pods] },
@@ -44,11 +47,17 @@ export async function startWebhook(server: ApiServer): Promise<AdmissionServer> 
   const authority = await createAuthority(HOUR_MS, clock.wallMs());
   const deletions = { note: () => Promise.resolve() };
   const policies = new PolicyAdmission({
-    ...{ deletions, clock, log: SILENT, exists: () => false, secrets: () => ['secret'] },
+    deletions,
+    clock,
+    log: SILENT,
+    exists: () => false,
+    secrets: () => ['secret'],
   });
   const webhook = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: HOUR_MS }, clock.wallMs()),
-    ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)) },
+    clock,
+    log: SILENT,
+    metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)),
     handlers: {
       '/pods': async () => ({}),
       '/policies': (request) => policies.admit(request),

@@ -33,8 +33,10 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
     policies: ONE_CALL,
     parts: inFolder(stopFolder),
     settings: {
-      ...{ noticeSlack: new Secret([slack.url]), noticeAlertmanager: new Secret([alertmanager.url]) },
-      ...{ noticeSource: 'laptop', noticeRunbook: new URL('https://wiki.example.com/flyball') },
+      noticeSlack: new Secret([slack.url]),
+      noticeAlertmanager: new Secret([alertmanager.url]),
+      noticeSource: 'laptop',
+      noticeRunbook: new URL('https://wiki.example.com/flyball'),
     },
   });
   const call = {
@@ -65,8 +67,13 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
   await slack.shown('The stop of agent coder is over.');
 
   expect(alert?.labels).toEqual({
-    ...{ alertname: 'FlyballBudgetUsedUp', severity: 'warning', source: 'laptop', namespace: 'default' },
-    ...{ policy: 'default/test', limit: 'all', user: '<!channel>' },
+    alertname: 'FlyballBudgetUsedUp',
+    severity: 'warning',
+    source: 'laptop',
+    namespace: 'default',
+    policy: 'default/test',
+    limit: 'all',
+    user: '<!channel>',
   });
   expect(alert?.annotations).toMatchObject({
     summary: 'The budget default/test/all of user <!channel> is used up: 1 request of 1 request in total.',

@@ -36,8 +36,13 @@ const BUDGET =
   '{name: day, unit: TotalTokens, per: [user], warnAt: [50, 80], budget: {limit: 100, period: Day}}';
 
 const stopOf = (agent: string, more: Partial<StopAct> = {}): StopAct => ({
-  ...{ kind: 'stop', target: { agent }, by: 'ben', reason: '' },
-  ...{ atMs: NOON_MS, untilMs: Number.POSITIVE_INFINITY, ...more },
+  kind: 'stop',
+  target: { agent },
+  by: 'ben',
+  reason: '',
+  atMs: NOON_MS,
+  untilMs: Number.POSITIVE_INFINITY,
+  ...more,
 });
 
 async function createBudgets(limit: string) {
@@ -77,10 +82,17 @@ async function createWorld(limit = BUDGET) {
     const sender = new NoticeSender(
       { noticeSlack: new Secret([slack.url]), ...settings },
       {
-        ...{ clock, metrics, log: createLog({ process: 'test', level: 'debug', writer }) },
-        ...{ source: 'test', keeper: '', sent: new SentInMemory(), toCommand: (words) => `flyball ${words}` },
+        clock,
+        metrics,
+        log: createLog({ process: 'test', level: 'debug', writer }),
+        source: 'test',
+        keeper: '',
+        sent: new SentInMemory(),
+        toCommand: (words) => `flyball ${words}`,
         limits,
-        ...{ elsewhere: () => new Set(), stops: () => state.stops, ...parts },
+        elsewhere: () => new Set(),
+        stops: () => state.stops,
+        ...parts,
       },
     );
     senders.push(sender);

@@ -35,8 +35,14 @@ export type StartOptions = {
 const ANY_PORT = { host: '127.0.0.1', port: 0 };
 
 const SETTINGS: Omit<ReplicaSettings, 'name'> & AccessSettings = {
-  ...{ actor: 'tester', listen: ANY_PORT, advertise: undefined, health: ANY_PORT },
-  ...{ tlsCert: undefined, tlsKey: undefined, tlsCa: undefined, tokenFile: undefined },
+  actor: 'tester',
+  listen: ANY_PORT,
+  advertise: undefined,
+  health: ANY_PORT,
+  tlsCert: undefined,
+  tlsKey: undefined,
+  tlsCa: undefined,
+  tokenFile: undefined,
 };
 
 /** See above. */

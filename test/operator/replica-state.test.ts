@@ -3,9 +3,17 @@ import { toControlView } from '../../operator/control-view.ts';
 import { type ReplicaState, toReadiness } from '../../operator/replica-state.ts';
 
 const STATE: ReplicaState = {
-  ...{ replica: 'a', nowMs: 12_000, store: { kind: 'well' }, isMember: true, isPublisher: false },
-  ...{ registry: undefined, source: 'unknown', cluster: undefined },
-  ...{ shards: new Map(), sidecars: [], missing: [] },
+  replica: 'a',
+  nowMs: 12_000,
+  store: { kind: 'well' },
+  isMember: true,
+  isPublisher: false,
+  registry: undefined,
+  source: 'unknown',
+  cluster: undefined,
+  shards: new Map(),
+  sidecars: [],
+  missing: [],
 };
 
 it.each([

@@ -33,7 +33,10 @@ const EXECUTOR: AgentExecutor = {
 /** Without express, which the SDK loads as a peer that this project does not list. */
 export function serveResearcher(url: string): void {
   const card = AgentCard.fromJSON({
-    ...{ name: 'researcher', description: 'Finds things out.', version: '1', capabilities: {} },
+    name: 'researcher',
+    description: 'Finds things out.',
+    version: '1',
+    capabilities: {},
     supportedInterfaces: [{ url, protocolBinding: 'JSONRPC', protocolVersion: '1.0' }],
   });
   const rpc = new JsonRpcTransportHandler(new DefaultRequestHandler(card, new InMemoryTaskStore(), EXECUTOR));

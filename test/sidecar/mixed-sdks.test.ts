@@ -99,12 +99,16 @@ const SDKS: Readonly<Record<string, Ask>> = {
   'vercel-openai': (account, prompt, { headers, signal }) =>
     partsOf({
       model: createOpenAI({ baseURL: openaiUrl(account), apiKey: account })('gpt-5-mini'),
-      ...{ prompt, headers, abortSignal: signal },
+      prompt,
+      headers,
+      abortSignal: signal,
     }),
   'vercel-anthropic': (account, prompt, { headers, signal }) =>
     partsOf({
       model: createAnthropic({ baseURL: `${anthropicUrl(account)}/v1`, apiKey: account })('claude-haiku-4-5'),
-      ...{ prompt, headers, abortSignal: signal },
+      prompt,
+      headers,
+      abortSignal: signal,
     }),
 };
 

@@ -38,12 +38,23 @@ const cost = fc.oneof(
 );
 
 const call = fc.record({
-  ...{ tenant: id, agent: id, agentListed: fc.boolean(), user: id, userVerified: fc.boolean() },
-  ...{ session: id, tool: id, model: id, upstream: id, pod: id },
+  tenant: id,
+  agent: id,
+  agentListed: fc.boolean(),
+  user: id,
+  userVerified: fc.boolean(),
+  session: id,
+  tool: id,
+  model: id,
+  upstream: id,
+  pod: id,
 });
 
 const output = fc.record({
-  ...{ tokens: amount, least: amount, leastBeside: amount, isKept: fc.boolean() },
+  tokens: amount,
+  least: amount,
+  leastBeside: amount,
+  isKept: fc.boolean(),
   price: fc.record({ inputMicros: amount, outputMicrosPerMTok: amount }),
 });
 
@@ -62,8 +73,13 @@ const ask: fc.Arbitrary<ReserveRequest> = fc.record({
 });
 
 export const reports: fc.Arbitrary<SidecarReport> = fc.record({
-  ...{ shard: fc.nat(63), epoch: whole, session: uint32, seq: from1, revision: whole },
-  ...{ decided: fc.array(from1, { maxLength: 4 }), endedBelow: whole },
+  shard: fc.nat(63),
+  epoch: whole,
+  session: uint32,
+  seq: from1,
+  revision: whole,
+  decided: fc.array(from1, { maxLength: 4 }),
+  endedBelow: whole,
   asks: fc.array(ask, { maxLength: 4 }),
   ends: fc.array(fc.record({ id: from1, used: fc.option(vector, { nil: undefined }) }), { maxLength: 4 }),
   topUps: fc.array(fc.record({ id: from1, usedSoFar: vector, held: fc.option(vector, { nil: undefined }) }), {
@@ -72,26 +88,38 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
   leases: fc.array(
     fc.record({
       before: fc.option(fc.record({ rule: id, call, part, floor: part }), { nil: undefined }),
-      ...{ bucket: whole, leaseSeq: whole, returned: whole },
-      ...{ demandMilliPerS: whole, sureMilliPerS: whole, callSize: whole, level: whole },
+      bucket: whole,
+      leaseSeq: whole,
+      returned: whole,
+      demandMilliPerS: whole,
+      sureMilliPerS: whole,
+      callSize: whole,
+      level: whole,
     }),
     { maxLength: 4 },
   ),
   shares: fc.array(
     fc.record({
       of: fc.option(fc.record({ rule: id, call }), { nil: undefined }),
-      ...{ bucket: whole, session: whole, acked: whole, leasedTotal: whole, returned: whole },
-      ...{
-        level: anyWhole,
-        refunded: whole,
-        refundAgeMs: whole,
-        part: fraction,
-        typical: amount,
-        largest: amount,
-      },
+      bucket: whole,
+      session: whole,
+      acked: whole,
+      leasedTotal: whole,
+      returned: whole,
+      level: anyWhole,
+      refunded: whole,
+      refundAgeMs: whole,
+      part: fraction,
+      typical: amount,
+      largest: amount,
       periodEndMs: whole,
-      ...{ seq: whole, refilled: whole, refilledKnown: whole, spentUnknown: whole },
-      ...{ isIdle: fc.boolean(), persists: fc.boolean(), isOver: fc.boolean() },
+      seq: whole,
+      refilled: whole,
+      refilledKnown: whole,
+      spentUnknown: whole,
+      isIdle: fc.boolean(),
+      persists: fc.boolean(),
+      isOver: fc.boolean(),
     }),
     { maxLength: 4 },
   ),
@@ -122,20 +150,26 @@ const denial = {
 const answer: fc.Arbitrary<ReserveReply> = fc.oneof(
   fc.record({
     kind: fc.constant('granted' as const),
-    ...{ id: from1, heldMs: whole, asOf: whole },
+    id: from1,
+    heldMs: whole,
+    asOf: whole,
     limits: fc.array(fc.record({ rule: id, remaining: left }), { maxLength: 4 }),
     outputCap: fc.option(amount, { nil: undefined }),
     shadow: fc.option(fc.record(denial), { nil: undefined }),
   }),
   fc.record({
     kind: fc.constant('refused' as const),
-    ...{ id: from1, heldMs: whole },
+    id: from1,
+    heldMs: whole,
     ...denial,
   }),
 );
 
 export const replies: fc.Arbitrary<OwnerReply> = fc.record({
-  ...{ shard: fc.nat(63), epoch: whole, session: uint32, inReplyTo: whole },
+  shard: fc.nat(63),
+  epoch: whole,
+  session: uint32,
+  inReplyTo: whole,
   spreads: fc.boolean(),
   holdsMs: fc.integer({ min: 1, max: 15_000 }),
   closed: fc.array(whole, { maxLength: 4 }),
@@ -155,8 +189,17 @@ export const replies: fc.Arbitrary<OwnerReply> = fc.record({
   ended: fc.array(from1, { maxLength: 4 }),
   shares: fc.array(
     fc.record({
-      ...{ bucket: whole, session: whole, number: whole, leasedTotal: whole, part: fraction, share: whole },
-      ...{ isCalm: fc.boolean(), goodMs: whole, elsewhere: whole, deniedUnits: whole, denyMs: whole },
+      bucket: whole,
+      session: whole,
+      number: whole,
+      leasedTotal: whole,
+      part: fraction,
+      share: whole,
+      isCalm: fc.boolean(),
+      goodMs: whole,
+      elsewhere: whole,
+      deniedUnits: whole,
+      denyMs: whole,
       asOf: whole,
       turnMs: whole,
       periodEndMs: whole,

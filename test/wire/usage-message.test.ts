@@ -12,9 +12,22 @@ const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) 
 describe('a report of usage', () => {
   it('has the rows of the contract, to which later versions may add', () => {
     const sum = {
-      ...{ hourMs: 5 * HOUR_MS, namespace: 'unknown', agent: 'agent', user: 'user', session: 'session' },
-      ...{ tool: 'tool', model: 'model', upstream: 'upstream', calls: 1, held: 2, denied: 3, askedTools: 4 },
-      ...{ inputTokens: 5, outputTokens: 6, spendMicros: 7, guessedMicros: 3 },
+      hourMs: 5 * HOUR_MS,
+      namespace: 'unknown',
+      agent: 'agent',
+      user: 'user',
+      session: 'session',
+      tool: 'tool',
+      model: 'model',
+      upstream: 'upstream',
+      calls: 1,
+      held: 2,
+      denied: 3,
+      askedTools: 4,
+      inputTokens: 5,
+      outputTokens: 6,
+      spendMicros: 7,
+      guessedMicros: 3,
     };
     expect(read([[...ROW, 'later']])).toEqual([sum]);
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));

@@ -62,8 +62,10 @@ export class NoticeSender {
   constructor(settings: NoticeSettings, parts: SenderParts) {
     const shared = {
       ...parts,
-      ...{ source: settings.noticeSource ?? parts.source, runbook: settings.noticeRunbook },
-      ...{ keys: settings.noticeKeys?.reveal() ?? [], signal: this.#closed.signal },
+      source: settings.noticeSource ?? parts.source,
+      runbook: settings.noticeRunbook,
+      keys: settings.noticeKeys?.reveal() ?? [],
+      signal: this.#closed.signal,
     };
     this.#parts = parts;
     this.#writeOffs = new WriteOffNotices(parts.toCommand);

@@ -8,7 +8,9 @@ import { webhookKeys } from '../../runtime/webhook-keys.ts';
 function receivers(example: string): SettingParser<readonly URL[]> {
   const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
   return {
-    ...{ form: 'RECEIVER,...', hint, secret: true },
+    form: 'RECEIVER,...',
+    hint,
+    secret: true,
     parse: (text) => {
       const parsed = text.split(',').map((each) => URL.parse(each.trim()));
       const value = parsed.filter((each): each is URL => /^https?:$/.test(each?.protocol ?? ''));

@@ -28,11 +28,20 @@ async function rateLimitService({ folder, budgetTokens }: Site, redisPort: numbe
   });
   const port = await newPort();
   const env = {
-    ...{ GRPC_HOST: '127.0.0.1', GRPC_PORT: `${port}` },
-    ...{ HOST: '127.0.0.1', PORT: '0', DEBUG_HOST: '127.0.0.1', DEBUG_PORT: '0' },
-    ...{ RUNTIME_ROOT: folder, RUNTIME_SUBDIRECTORY: 'limits', RUNTIME_WATCH_ROOT: 'false' },
-    ...{ REDIS_SOCKET_TYPE: 'tcp', REDIS_URL: `127.0.0.1:${redisPort}` },
-    ...{ USE_STATSD: 'false', DISABLE_STATS: 'true', LOG_LEVEL: 'warn' },
+    GRPC_HOST: '127.0.0.1',
+    GRPC_PORT: `${port}`,
+    HOST: '127.0.0.1',
+    PORT: '0',
+    DEBUG_HOST: '127.0.0.1',
+    DEBUG_PORT: '0',
+    RUNTIME_ROOT: folder,
+    RUNTIME_SUBDIRECTORY: 'limits',
+    RUNTIME_WATCH_ROOT: 'false',
+    REDIS_SOCKET_TYPE: 'tcp',
+    REDIS_URL: `127.0.0.1:${redisPort}`,
+    USE_STATSD: 'false',
+    DISABLE_STATS: 'true',
+    LOG_LEVEL: 'warn',
   };
   return { name: 'ratelimit', program: installedPath('ratelimit', 'service_cmd'), words: [], env, port };
 }

@@ -467,9 +467,20 @@ function toNoShare(
   free: FreeUnits,
 ): ShareAnswer {
   return {
-    ...{ bucket, session, number: acked + 1, asOf: seq, leasedTotal: leasedTotal + Math.max(0, -level) },
-    ...{ part: 0, share: 0, goodMs: IDLE_GOOD_MS, isCalm: false, deniedUnits: 0, denyMs: 0, turnMs: 0 },
-    ...{ periodEndMs: free.periodEndMs, elsewhere: Math.max(0, free.level) },
+    bucket,
+    session,
+    number: acked + 1,
+    asOf: seq,
+    leasedTotal: leasedTotal + Math.max(0, -level),
+    part: 0,
+    share: 0,
+    goodMs: IDLE_GOOD_MS,
+    isCalm: false,
+    deniedUnits: 0,
+    denyMs: 0,
+    turnMs: 0,
+    periodEndMs: free.periodEndMs,
+    elsewhere: Math.max(0, free.level),
   };
 }
 

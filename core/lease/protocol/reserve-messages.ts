@@ -54,7 +54,12 @@ export type ReserveTopUp = {
  * report.
  */
 export const REPORT_BOUNDS = {
-  ...{ decided: 5_000, asks: 100, ends: 1_000, topUps: 1_000, shares: 100, equalParts: 64 },
+  decided: 5_000,
+  asks: 100,
+  ends: 1_000,
+  topUps: 1_000,
+  shares: 100,
+  equalParts: 64,
   text: 65_536,
   shareText: 32_768,
 } as const;

@@ -73,10 +73,16 @@ export function callFor(
 ): Call | undefined {
   const [, , verifiedUser = '', ...values] = bucket;
   const call = {
-    ...{ agent, user: verifiedUser || UNKNOWN, userVerified: verifiedUser !== '' },
-    ...{ session: pod, tool: UNKNOWN, model: UNKNOWN, upstream: UNKNOWN },
+    agent,
+    user: verifiedUser || UNKNOWN,
+    userVerified: verifiedUser !== '',
+    session: pod,
+    tool: UNKNOWN,
+    model: UNKNOWN,
+    upstream: UNKNOWN,
     ...Object.fromEntries(rule.per.map((part, at) => [part, values[at] ?? UNKNOWN])),
-    ...{ tenant, pod },
+    tenant,
+    pod,
   };
   if (![call.user, ...values].every((value) => CLEAN_ID.test(value))) return undefined;
   return [true, false]

@@ -69,8 +69,12 @@ export class AdmissionServer {
     this.#server = createServer(
       {
         ...options.certificate,
-        ...{ minVersion: 'TLSv1.2', handshakeTimeout: TIMEOUT_MS, keepAliveTimeout: IDLE_MS },
-        ...{ headersTimeout: TIMEOUT_MS, requestTimeout: TIMEOUT_MS, connectionsCheckingInterval: 1_000 },
+        minVersion: 'TLSv1.2',
+        handshakeTimeout: TIMEOUT_MS,
+        keepAliveTimeout: IDLE_MS,
+        headersTimeout: TIMEOUT_MS,
+        requestTimeout: TIMEOUT_MS,
+        connectionsCheckingInterval: 1_000,
       },
       (request, response) => void this.#serve(request, response),
     );

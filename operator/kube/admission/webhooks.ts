@@ -67,13 +67,22 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const bounds = new BoundsWatch(parts.client, log);
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
   const pods = new PodAdmission({
-    ...{ settings: injection, bundles, events, clock, log, metrics, labelsOf },
+    settings: injection,
+    bundles,
+    events,
+    clock,
+    log,
+    metrics,
+    labelsOf,
     boundsOf: (namespace) => bounds.boundsOf(namespace),
   });
   const exists = (id: string): boolean => policies.resources.some((policy) => policy.id === id);
   const changes = new PolicyAdmission({ deletions, clock, log, exists, secrets: () => certificates.secrets });
   const server = new AdmissionServer({
-    ...{ certificate: certificates.own, clock, log, metrics },
+    certificate: certificates.own,
+    clock,
+    log,
+    metrics,
     handlers: {
       '/pods': (request) => pods.admit(request),
       '/policies': (request) => changes.admit(request),
@@ -111,7 +120,10 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
 function spreadTrust(parts: WebhookParts): TrustBundles {
   const { settings, client, clock, log, lifecycle, certificates, owner, watch } = parts;
   const bundles = new TrustBundles({
-    ...{ client, log, owner, trusted: () => certificates.trusted },
+    client,
+    log,
+    owner,
+    trusted: () => certificates.trusted,
     namespaces: () => [settings.namespace, ...watch.governedNamespaces()],
   });
   const spread = (): Promise<void> => bundles.spread(clock.nowMs());

@@ -68,7 +68,12 @@ export class ApiConnection {
     const { origin, pathname } = new URL(context.getUrl());
     const agent = context.getDispatcher() as Dispatcher; // SharedKubeConfig gives every request one.
     const { statusCode, headers, body } = await agent.request({
-      ...{ origin, path: pathname, query, method: 'GET', bodyTimeout: silenceMs, signal },
+      origin,
+      path: pathname,
+      query,
+      method: 'GET',
+      bodyTimeout: silenceMs,
+      signal,
       headers: { ...context.getHeaders(), accept: 'application/json' },
     });
     return { status: statusCode, retryAfter: headers['retry-after']?.toString(), body };

@@ -52,9 +52,17 @@ export class Events {
     // Events of cluster-scoped objects go into `default`.
     const place = namespace === '' ? 'default' : namespace;
     const body = {
-      ...{ apiVersion: 'v1', kind: 'Event', metadata: { generateName: `${name}.`, namespace: place } },
-      ...{ involvedObject, type, reason, message: message.slice(0, MAX_MESSAGE) },
-      ...{ source: { component: 'flyball' }, firstTimestamp: at, lastTimestamp: at, count: 1 },
+      apiVersion: 'v1',
+      kind: 'Event',
+      metadata: { generateName: `${name}.`, namespace: place },
+      involvedObject,
+      type,
+      reason,
+      message: message.slice(0, MAX_MESSAGE),
+      source: { component: 'flyball' },
+      firstTimestamp: at,
+      lastTimestamp: at,
+      count: 1,
     };
     this.#client
       .send({ method: 'POST', path: `/api/v1/namespaces/${place}/events`, body })

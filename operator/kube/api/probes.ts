@@ -29,7 +29,10 @@ export async function serveStartProbes(
   { clock, log, lifecycle }: { readonly clock: Clock; readonly log: Log; readonly lifecycle: Lifecycle },
 ): Promise<() => Promise<void>> {
   const server = await createHealthServer({
-    ...{ ...health, clock, readiness: () => [UNKNOWN], scrape: async () => '' },
+    ...health,
+    clock,
+    readiness: () => [UNKNOWN],
+    scrape: async () => '',
     onError: (error) => log.warn('the health port failed', { error }),
   });
   lifecycle.onStop('probes of the start', () => server.close(0), 1_000);

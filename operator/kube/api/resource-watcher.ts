@@ -160,7 +160,8 @@ export class ResourceWatcher<Item> {
     while (!signal.aborted && performance.now() < untilMs) {
       const seconds = MIN_WATCH_S + Math.random() * (MAX_WATCH_S - MIN_WATCH_S);
       const query = {
-        ...{ resourceVersion: this.#version ?? '', allowWatchBookmarks: 'true' },
+        resourceVersion: this.#version ?? '',
+        allowWatchBookmarks: 'true',
         timeoutSeconds: String(Math.round(seconds)),
       };
       const startMs = performance.now();

@@ -75,7 +75,8 @@ export class TrustBundles {
   async #write(namespace: string): Promise<Resource> {
     const { client, log, trusted } = this.#options;
     const written = await client.apply(`/api/v1/namespaces/${namespace}/configmaps/${CA_CONFIG_MAP}`, {
-      ...{ apiVersion: 'v1', kind: 'ConfigMap' },
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
       metadata: { name: CA_CONFIG_MAP, namespace, labels: LABELS, ownerReferences: [this.#owner] },
       data: { 'ca.crt': `${trusted()}\n` },
     });

@@ -34,10 +34,13 @@ export async function trustWebhooks(
   if (isWritten && others.length === managers.length) return true;
   try {
     await client.send({
-      ...{ method: 'PATCH', path, query: { fieldManager: MANAGER } },
+      method: 'PATCH',
+      path,
+      query: { fieldManager: MANAGER },
       isMerge: true,
       body: {
-        ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
+        apiVersion: 'admissionregistration.k8s.io/v1',
+        kind: 'MutatingWebhookConfiguration',
         metadata: { resourceVersion, managedFields: others },
         webhooks: webhooks.map((webhook) => ({ name: webhook.name, clientConfig: { caBundle } })),
       },

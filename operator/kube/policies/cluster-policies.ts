@@ -31,7 +31,9 @@ export class ClusterPolicies implements PolicySource {
     this.#watchers = kinds.map(
       (kind) =>
         new ResourceWatcher({
-          ...{ client, log, path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}` },
+          client,
+          log,
+          path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}`,
           toItem: (resource) => readPolicyResource(kind, resource, secrets()),
           changed: () => this.#notify(),
         }),

@@ -79,7 +79,9 @@ export class ClusterViewer {
         }),
       );
     return {
-      ...{ policies: policies.resources, pods: byNamespace(pods), namespaceLabels: watch.namespaceLabels },
+      policies: policies.resources,
+      pods: byNamespace(pods),
+      namespaceLabels: watch.namespaceLabels,
       ownerless,
       revisionOf: (text) => this.#revisions.of(text),
     };

@@ -72,12 +72,10 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
     Enforced: toEnforced(resource, revision, { ...selection, late }, view),
   };
   const conditions = Object.entries({ ...verdicts, Ready: toReady(verdicts) }).map(([type, verdict]) => ({
-    ...{
-      type,
-      ...verdict,
-      message: toPrintable(verdict.message, MAX_MESSAGE),
-      observedGeneration: generation,
-    },
+    type,
+    ...verdict,
+    message: toPrintable(verdict.message, MAX_MESSAGE),
+    observedGeneration: generation,
     lastTransitionTime:
       sinceOf(resource, type, verdict) ?? new Date(wallMs).toISOString().replace(/\.\d+/, ''),
   }));

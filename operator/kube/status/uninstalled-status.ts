@@ -14,8 +14,12 @@ export function toUninstalledStatus(
 ): { readonly observedGeneration: number; readonly conditions: readonly StatusCondition[] } {
   const lastTransitionTime = new Date(wallMs).toISOString().replace(/\.\d+/, '');
   const conditions = ['Accepted', 'Published', 'Enforced', 'Ready'].map((type) => ({
-    ...{ type, status: 'Unknown' as const, reason: UNINSTALLED, message: MESSAGE },
-    ...{ observedGeneration, lastTransitionTime },
+    type,
+    status: 'Unknown' as const,
+    reason: UNINSTALLED,
+    message: MESSAGE,
+    observedGeneration,
+    lastTransitionTime,
   }));
   return { observedGeneration, conditions };
 }

@@ -24,13 +24,13 @@ function parseAddress(search: string): Address {
   const oneOf = <Word extends string>(name: keyof Address, words: readonly Word[]): Word | '' =>
     words.find((word) => word === text(name)) ?? '';
   return {
-    ...{
-      view: oneOf('view', ['limits', 'activity']),
-      namespace: text('namespace'),
-      by: oneOf('by', GROUPINGS),
-    },
-    ...{ order: oneOf('order', [...ORDERS, ...ORDERS.map((order) => `-${order}`)]), q: text('q') },
-    ...{ agent: text('agent'), agentNamespace: text('agentNamespace') },
+    view: oneOf('view', ['limits', 'activity']),
+    namespace: text('namespace'),
+    by: oneOf('by', GROUPINGS),
+    order: oneOf('order', [...ORDERS, ...ORDERS.map((order) => `-${order}`)]),
+    q: text('q'),
+    agent: text('agent'),
+    agentNamespace: text('agentNamespace'),
   };
 }
 

@@ -5,8 +5,12 @@ import { exactAmount, figure, unitWord } from './amounts.ts';
 import { clockTime, duration } from './times.ts';
 
 export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
-  ...{ running: 'Running', held: 'Held briefly', denied: 'Denied' },
-  ...{ asks: 'Asks', stopped: 'Stopped', idle: 'Idle' },
+  running: 'Running',
+  held: 'Held briefly',
+  denied: 'Denied',
+  asks: 'Asks',
+  stopped: 'Stopped',
+  idle: 'Idle',
 };
 
 const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };

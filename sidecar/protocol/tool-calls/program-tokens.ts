@@ -11,8 +11,18 @@ const PUNCTUATION = /\?\.|\+\+|--|\.\.\.|./sy;
 const ESCAPE =
   /\\(?:x([\da-fA-F]{2})|u([\da-fA-F]{4})|u\{0*((?:10|[\da-fA-F])?[\da-fA-F]{1,4})\}|(\r\n|.))/gs;
 const ESCAPED: Readonly<Record<string, string>> = {
-  ...{ n: '\n', r: '\r', t: '\t', b: '\b', f: '\f', v: '\v', 0: '\0' },
-  ...{ '\n': '', '\r': '', '\r\n': '', '\u2028': '', '\u2029': '' },
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  b: '\b',
+  f: '\f',
+  v: '\v',
+  0: '\0',
+  '\n': '',
+  '\r': '',
+  '\r\n': '',
+  '\u2028': '',
+  '\u2029': '',
 };
 
 /** After these a slash begins a regular expression; after others it divides. */

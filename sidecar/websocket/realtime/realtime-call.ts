@@ -16,7 +16,9 @@ type KnownCall = { readonly [Name in 'model' | 'served' | 'previous']?: string |
 
 /** No cap bounds the audio that the provider has buffered, so strict limits deny these calls. */
 const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
-  ...{ body, stream: true, background: false },
+  body,
+  stream: true,
+  background: false,
   calls: calls.map((call) => ({ ...call, isUnbounded: true })),
 }));
 

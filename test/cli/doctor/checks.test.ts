@@ -133,7 +133,9 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
         { selector: SELECTOR, limits: [limitOf('calls', 600)] },
         {
           metadata: {
-            ...{ name: 'review', namespace: 'agents', generation: 1 },
+            name: 'review',
+            namespace: 'agents',
+            generation: 1,
             annotations: {
               'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify({
                 spec: { limits: [{ name: 'calls', rates: [{ limit: 600, windoww: '1m' }] }] },

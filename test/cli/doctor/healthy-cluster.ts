@@ -92,10 +92,12 @@ export function barePod({
   const owner = { kind: 'ReplicaSet', name: 'review-5d8f', controller: true };
   return {
     metadata: {
-      ...{ name: 'review-5d8f-x', namespace, ownerReferences: [owner] },
+      name: 'review-5d8f-x',
+      namespace,
+      ownerReferences: [owner],
       labels: { app: 'review', 'pod-template-hash': '5d8f', ...labels },
     },
-    spec: { hostNetwork, containers: [{ name: 'agent', image: 'agent:1' }], ...{ nodeName: 'node0' } },
+    spec: { hostNetwork, containers: [{ name: 'agent', image: 'agent:1' }], nodeName: 'node0' },
     status: { phase: 'Running', podIP: '10.0.0.7' },
   };
 }
@@ -166,7 +168,10 @@ export function replicaOf({
   return {
     pod: 'flyball/flyball-operator',
     control: {
-      ...{ store, missing, replica: 'flyball-operator', replicas: [{ name: 'flyball-operator' }] },
+      store,
+      missing,
+      replica: 'flyball-operator',
+      replicas: [{ name: 'flyball-operator' }],
       sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic }],
     } as unknown as ControlView,
     certificate: { endsMs, distrust },

@@ -13,8 +13,12 @@ const QUERY = { fromMs: 0, toMs: 3_600_000, by: ['agent'] } as const;
 
 async function serve(query: HistoryReader['query']): Promise<URL> {
   const server = await createHealthServer({
-    ...{ host: '127.0.0.1', port: 0, readiness: () => [], scrape: async () => '' },
-    ...{ clock: createClock(), onError: () => undefined },
+    host: '127.0.0.1',
+    port: 0,
+    readiness: () => [],
+    scrape: async () => '',
+    clock: createClock(),
+    onError: () => undefined,
     ...adminRoutes({ usage: query }),
   });
   onTestFinished(() => server.close(0));

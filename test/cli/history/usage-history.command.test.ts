@@ -115,7 +115,9 @@ describe('with sums of past days', () => {
     const { out } = await past('--period 2025-Q1 --by user --json');
     expect(out).not.toContain('\u009b');
     expect(JSON.parse(out)).toMatchObject({
-      ...{ from: '2025-01-01T05:00:00Z', to: '2025-04-01T04:00:00Z', timeZone: 'America/New_York' },
+      from: '2025-01-01T05:00:00Z',
+      to: '2025-04-01T04:00:00Z',
+      timeZone: 'America/New_York',
       rows: [{ user: '=cmd|"a";\u009b2J', usd: '1.50', spendMicros: 1_500_000 }],
     });
   });
@@ -125,9 +127,14 @@ describe('with sums of past days', () => {
     const [head = [], ...rows] = lines.map((line) => line.replace(/"\{.*\}"/, 'TAGS').split(','));
     expect(rows.map((row) => Object.fromEntries(head.map((name, at) => [name, row[at]])))).toMatchObject([
       {
-        ...{ BillingPeriodStart: '2025-04-01T04:00:00Z', BillingPeriodEnd: '2025-05-01T04:00:00Z' },
-        ...{ ChargePeriodStart: '2025-04-01T04:00:00Z', ChargePeriodEnd: '2025-04-02T04:00:00Z' },
-        ...{ BilledCost: '0.0001', ServiceName: 'gpt-5', ConsumedQuantity: '42', ConsumedUnit: 'Tokens' },
+        BillingPeriodStart: '2025-04-01T04:00:00Z',
+        BillingPeriodEnd: '2025-05-01T04:00:00Z',
+        ChargePeriodStart: '2025-04-01T04:00:00Z',
+        ChargePeriodEnd: '2025-04-02T04:00:00Z',
+        BilledCost: '0.0001',
+        ServiceName: 'gpt-5',
+        ConsumedQuantity: '42',
+        ConsumedUnit: 'Tokens',
         ResourceId: 'default/coder',
       },
       { BilledCost: '0.00', ServiceName: 'search', ConsumedQuantity: '1', ConsumedUnit: 'Requests' },

@@ -38,7 +38,8 @@ async function machine(policy = policyOf([limit()])) {
     join: undefined,
   };
   return {
-    ...{ folder, env },
+    folder,
+    env,
     run: (...flags: string[]) => flyball(runWords(policies, flags, command), { env }),
     choose: (settings: Partial<Parameters<typeof chooseAgentName>[1]> = {}) =>
       chooseAgentName(['python', 'review.py'], { ...own, ...settings }, env),

@@ -112,7 +112,10 @@ describe('flyball check', () => {
     const broken = await flyball(['check', '--json', file]);
     expect([broken.code, JSON.parse(broken.out).valid]).toEqual([1, false]);
     expect(JSON.parse(broken.out).results[0].problems[2]).toEqual({
-      ...{ file, line: 10, field: 'spec.priority', value: '"Medium"' },
+      file,
+      line: 10,
+      field: 'spec.priority',
+      value: '"Medium"',
       message: expect.stringContaining('one of Critical'),
     });
   });

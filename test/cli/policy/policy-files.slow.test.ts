@@ -18,7 +18,9 @@ spec:
 `;
 const [A, B] = [policy(), policy(undefined, 'b')];
 const json = (name: string): object => ({
-  ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name } },
+  apiVersion: 'flyball.dev/v1alpha1',
+  kind: 'RateLimitPolicy',
+  metadata: { name },
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 8, window: '1m' }] }] },
 });
 const item = (text: string): string => `- ${text.trimEnd().replaceAll('\n', '\n  ')}\n`;

@@ -5,7 +5,9 @@ import { flyball } from '../flyball.ts';
 it('the mode in which Claude Code shows limits moves its key, and keeps headers of the user', () => {
   const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_CUSTOM_HEADERS: 'x-team: a' };
   expect(clientLimitsEnvironment(env)).toEqual({
-    ...{ ANTHROPIC_API_KEY: 'key', ANTHROPIC_AUTH_TOKEN: 'key', CLAUDE_CODE_USE_GATEWAY: '1' },
+    ANTHROPIC_API_KEY: 'key',
+    ANTHROPIC_AUTH_TOKEN: 'key',
+    CLAUDE_CODE_USE_GATEWAY: '1',
     ANTHROPIC_CUSTOM_HEADERS: 'x-team: a\nflyball-client-limits: x-api-key',
   });
 });

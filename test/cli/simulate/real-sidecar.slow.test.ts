@@ -92,7 +92,12 @@ async function compare(limits: readonly string[], rest: string, headers: object)
   );
   const predicted = sums.agents.map(
     ({ agent, all: { calls, held, heldMs, denied, changed, costMicros: all, notSpentMicros } }) => ({
-      ...{ agent, calls, held, heldMs, denied, changed },
+      agent,
+      calls,
+      held,
+      heldMs,
+      denied,
+      changed,
       spentMicros: all - notSpentMicros,
     }),
   );

@@ -51,7 +51,8 @@ export async function startTeam(
   const keys = publicKey.export({ type: 'spki', format: 'pem' });
   const folder = createFolder({ 'policy.yaml': policy, 'keys.pem': keys, revoked: '' });
   const env = {
-    ...{ OPENAI_BASE_URL: provider.openaiBaseUrl, ANTHROPIC_BASE_URL: provider.anthropicBaseUrl },
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+    ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
     GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
   };
   const flags = [
@@ -74,7 +75,13 @@ export async function startTeam(
   // Between two servers, a port that the system chose could be given to another test.
   const { server, url } = await start(String((await freePorts(1))[0]));
   const team = {
-    ...{ provider, authority, tls, folder, env, server, url },
+    provider,
+    authority,
+    tls,
+    folder,
+    env,
+    server,
+    url,
     /** Writes the file USER.token, and returns its path. */
     tokenFile: async (
       user: string,

@@ -6,33 +6,59 @@ import type { ControlView } from '../../../operator/control-view.ts';
 import type { SharesView } from '../../../operator/shares-view.ts';
 
 const LIMIT: KeyView = {
-  ...{ policy: 'default/p', limit: 'calls', unit: 'Requests', mode: 'Enforce', match: {} },
-  ...{ key: { user: 'ann' }, quota: 100, windowSeconds: 1, burst: 100 },
-  ...{ remaining: 40, usedPercent: 60, resetSeconds: 1, usedPerSecond: 87.5 },
+  policy: 'default/p',
+  limit: 'calls',
+  unit: 'Requests',
+  mode: 'Enforce',
+  match: {},
+  key: { user: 'ann' },
+  quota: 100,
+  windowSeconds: 1,
+  burst: 100,
+  remaining: 40,
+  usedPercent: 60,
+  resetSeconds: 1,
+  usedPerSecond: 87.5,
 };
 const NAMED = { policy: 'default/p', limit: 'calls' };
 const NOTHING: SharesView = {
-  ...{ limits: [], omittedKeys: 0, shares: [], omittedShares: 0, leases: [], omittedLeases: 0 },
+  limits: [],
+  omittedKeys: 0,
+  shares: [],
+  omittedShares: 0,
+  leases: [],
+  omittedLeases: 0,
 };
 
 /** What a replica of two answers: `a` serves the even shards and `b` the odd ones. */
 function answer(replica: string, given: Partial<ControlView>, shares: Partial<SharesView> = {}) {
   const control: ControlView = {
-    ...{ replica, policies: { revision: 4, digest: '', lineage: '' }, directory: 'in-force', publisher: 'a' },
-    ...{ store: 'well', storeSilentMs: undefined },
+    replica,
+    policies: { revision: 4, digest: '', lineage: '' },
+    directory: 'in-force',
+    publisher: 'a',
+    store: 'well',
+    storeSilentMs: undefined,
     replicas: ['a', 'b'].map((name, at) => ({ name, address: `${name}:15590`, healthPort: 15_592 + at })),
     shards: Array.from({ length: 64 }, (_, shard) => {
       const owner = shard % 2 === 0 ? 'a' : 'b';
       return { shard, owner, epoch: 1, state: owner === replica ? 'serving' : undefined };
     }),
-    ...{ sidecars: [], missing: [], namesakes: [] },
+    sidecars: [],
+    missing: [],
+    namesakes: [],
     ...given,
   };
   return { control, shares: { ...NOTHING, ...shares } };
 }
 
 const IDENTITY = {
-  ...{ namespace: 'default', agent: 'coder', version: '', lineage: '', revision: 4, problem: '' },
+  namespace: 'default',
+  agent: 'coder',
+  version: '',
+  lineage: '',
+  revision: 4,
+  problem: '',
 };
 
 describe('the page of the control plane', () => {
@@ -47,8 +73,13 @@ describe('the page of the control plane', () => {
           shares: [{ sidecar: 'default/one', ...NAMED, running: 3, waiting: 1, silentMs: 100 }],
           leases: [
             {
-              ...{ sidecar: 'default/two', ...NAMED, key: { user: 'ann' } },
-              ...{ perSecond: 50, burst: 40, wantedPerSecond: 80.25, silentMs: 12_300 },
+              sidecar: 'default/two',
+              ...NAMED,
+              key: { user: 'ann' },
+              perSecond: 50,
+              burst: 40,
+              wantedPerSecond: 80.25,
+              silentMs: 12_300,
             },
           ],
         },

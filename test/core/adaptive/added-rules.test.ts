@@ -7,7 +7,10 @@ const RATE = createRule({
   shape: { capacity: 600, limit: 600, windowMs: 60_000 },
   unit: 'TotalTokens',
   match: { upstreams: ['*'], models: ['m'] },
-  ...{ per: ['user'], warnAt: [80], strict: true, shared: true },
+  per: ['user'],
+  warnAt: [80],
+  strict: true,
+  shared: true,
   adaptive: { targets: [], minPercent: 5, mode: 'Enforce' },
 });
 const MAX = createRule({ shape: { capacity: 50, limit: 0, windowMs: 0 }, unit: 'Concurrency' });
@@ -16,11 +19,17 @@ it('an added rule counts the calls of all callers to one upstream, in this proce
   const { adaptive, ...written } = RATE;
   expect(toShrunkRule(RATE, 'openai', 20)).toStrictEqual({
     ...written,
-    ...{ id: `${RATE.id}/openai:shrunk`, limit: 'limit:shrunk' },
-    ...{ unit: 'Requests', unitIndex: UNIT_INDEX.Requests, quota: 200 },
+    id: `${RATE.id}/openai:shrunk`,
+    limit: 'limit:shrunk',
+    unit: 'Requests',
+    unitIndex: UNIT_INDEX.Requests,
+    quota: 200,
     shape: { capacity: 5, limit: 200, windowMs: 10_000 },
     match: { upstreams: ['openai'], models: ['m'] },
-    ...{ per: [], warnAt: [], strict: false, shared: false },
+    per: [],
+    warnAt: [],
+    strict: false,
+    shared: false,
   });
 });
 

@@ -16,12 +16,18 @@ import {
 import { parseApprovals } from '../../../core/approval/parse-approval.ts';
 
 const CALL: Question = {
-  ...{ namespace: 'a', agent: 'coder', user: 'ann', policy: 'a/p' },
-  ...{ what: 'the tool pay', digest: 'd', shown: '{"amount":500}' },
+  namespace: 'a',
+  agent: 'coder',
+  user: 'ann',
+  policy: 'a/p',
+  what: 'the tool pay',
+  digest: 'd',
+  shown: '{"amount":500}',
 };
 
 const budgetUntil = (endMs: number | undefined): Question => ({
-  ...{ ...CALL, shown: '' },
+  ...CALL,
+  shown: '',
   budget: { rule: 'r', key: [], payer: '', unit: 'USD', amount: 1_000_000, endMs },
 });
 

@@ -10,8 +10,14 @@ const name = fc.constantFrom('a', 'b', 'c', 'd', 'long'.repeat(64));
 const sums = fc.array(
   fc
     .record({
-      ...{ namespace: fc.constantFrom('x', 'y', 'z'), agent: name, user: name, session: name, model: name },
-      ...{ hourMs: fc.constantFrom(START_MS, START_MS + HOUR_MS), spendMicros: fc.nat(), denied: fc.nat(3) },
+      namespace: fc.constantFrom('x', 'y', 'z'),
+      agent: name,
+      user: name,
+      session: name,
+      model: name,
+      hourMs: fc.constantFrom(START_MS, START_MS + HOUR_MS),
+      spendMicros: fc.nat(),
+      denied: fc.nat(3),
     })
     .map(sumOf),
   { maxLength: 80, size: 'max' },
@@ -41,8 +47,10 @@ describe('sums that are made to fit', () => {
 
   it('give up sessions first, then hours, then models, and agents last', () => {
     const all = many(16, (at) => ({
-      ...{ session: `s${at & 1}`, hourMs: START_MS + (at & 2) * HOUR_MS },
-      ...{ model: `m${at & 4}`, agent: `a${at & 8}` },
+      session: `s${at & 1}`,
+      hourMs: START_MS + (at & 2) * HOUR_MS,
+      model: `m${at & 4}`,
+      agent: `a${at & 8}`,
     }));
     const exactIn = (rows: number) =>
       (['session', 'hourMs', 'model', 'agent'] as const).filter(

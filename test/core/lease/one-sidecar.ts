@@ -47,14 +47,12 @@ export class OneSidecar {
   ): number {
     return this.client.reserve(
       {
-        ...{
-          rules: [rules].flat().map(({ id }) => id),
-          call: createCall(),
-          metering: 'complete',
-          maxHoldMs,
-          isHeldFirst,
-          callerHash: 1,
-        },
+        rules: [rules].flat().map(({ id }) => id),
+        call: createCall(),
+        metering: 'complete',
+        maxHoldMs,
+        isHeldFirst,
+        callerHash: 1,
         cost: Array.from(costOf(cost)),
       },
       this.#nowMs,

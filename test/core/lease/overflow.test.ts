@@ -9,7 +9,10 @@ it.each([
 ])("shares of keys that meet in the owner's overflow bucket of a %s cost each other only what they use", (_, rule) => {
   const saved = Array.from({ length: 2_048 }, (_, at) => ({
     ...({ ruleId: rule.id, kind: 'key', key: ['claimed', '', `early-${at}`], payer: 'other' } as const),
-    ...{ used: 500, wallMs: 0, mostAllowed: 1_000, periodEndMs: 24 * HOUR_MS },
+    used: 500,
+    wallMs: 0,
+    mostAllowed: 1_000,
+    periodEndMs: 24 * HOUR_MS,
   }));
   const owner = { saved, bucketsElsewhere: () => Number.POSITIVE_INFINITY };
   const world = new SharedWorld({ seed: 1, rule, sidecars: 1, owner });

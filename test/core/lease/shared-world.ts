@@ -57,7 +57,9 @@ export type DecidedCall = {
 };
 
 const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
-  ...{ namespace: undefined, namespaceSelector: [], priority },
+  namespace: undefined,
+  namespaceSelector: [],
+  priority,
   selector: [{ operator: 'Exists', key: priority }] as const,
 }));
 
@@ -187,7 +189,11 @@ export class SharedWorld {
     const priority = this.#priorityOf?.(at) ?? 'Normal';
     const sidecar = new SimulatedSidecar({
       priorities: { namespace: priority, cluster: priority },
-      ...{ agenda: this.agenda, instance, rule: this.#rule, clockRate, kept },
+      agenda: this.agenda,
+      instance,
+      rule: this.#rule,
+      clockRate,
+      kept,
       send: (report) => {
         const owner = this.#owner;
         this.reports += 1;

@@ -43,43 +43,51 @@ export function agentOf(agent: string, given: Partial<AgentActivity> = {}): Agen
 /** $25 a day for each agent. */
 export function budgetOf(agent: string, left: string, given: Partial<KeyView> = {}): KeyView {
   return {
-    ...{ policy: 'a/team', limit: 'day', unit: 'USD', mode: 'Enforce', match: {}, key: { agent } },
-    ...{
-      quota: '25.00',
-      burst: '25.00',
-      remaining: left,
-      windowSeconds: 86_400,
-      period: 'Day',
-      timeZone: 'UTC',
-    },
-    ...{ usedPercent: 0, resetSeconds: 0, ...given },
+    policy: 'a/team',
+    limit: 'day',
+    unit: 'USD',
+    mode: 'Enforce',
+    match: {},
+    key: { agent },
+    quota: '25.00',
+    burst: '25.00',
+    remaining: left,
+    windowSeconds: 86_400,
+    period: 'Day',
+    timeZone: 'UTC',
+    usedPercent: 0,
+    resetSeconds: 0,
+    ...given,
   };
 }
 
 export const VIOLATION: Violation = {
-  ...{ policy: { namespace: 'a', name: 'team', revision: 1 }, limit: 'day', unit: 'USD', per: ['agent'] },
-  ...{ quota: 25 * USD, windowSeconds: 86_400, period: 'Day', remaining: 100_000, requested: USD },
+  policy: { namespace: 'a', name: 'team', revision: 1 },
+  limit: 'day',
+  unit: 'USD',
+  per: ['agent'],
+  quota: 25 * USD,
+  windowSeconds: 86_400,
+  period: 'Day',
+  remaining: 100_000,
+  requested: USD,
 };
 
 /** A minute ago, by that budget, until midnight. */
 export function denialOf(given: Partial<LimitedDecision> = {}): LimitedDecision {
   return {
-    ...{
-      id: 'd1',
-      atMs: NOW - MINUTE,
-      outcome: 'deny',
-      user: 'ann',
-      session: 's',
-      subject: 'gpt-5',
-      detail: '',
-    },
-    ...{
-      reason: 'BUDGET_EXHAUSTED',
-      waitMs: 571 * MINUTE,
-      policy: 'a/team',
-      limit: 'day',
-      violation: VIOLATION,
-    },
+    id: 'd1',
+    atMs: NOW - MINUTE,
+    outcome: 'deny',
+    user: 'ann',
+    session: 's',
+    subject: 'gpt-5',
+    detail: '',
+    reason: 'BUDGET_EXHAUSTED',
+    waitMs: 571 * MINUTE,
+    policy: 'a/team',
+    limit: 'day',
+    violation: VIOLATION,
     ...given,
   };
 }
@@ -89,18 +97,22 @@ export function requestOf(agent: string, given: Partial<Approval> = {}): Approva
   const { namespace = 'a' } = given;
   const rule = `RateLimitPolicy/${namespace}/team/day/USD/agent/Day`;
   return {
-    ...{
-      id: `r-${agent}`,
-      namespace,
-      agent,
-      user: 'ann',
-      policy: `${namespace}/team`,
-      what: 'more',
-      digest: '',
-      shown: '',
-    },
-    ...{ subject: agent, state: 'open', askedMs: NOW - MINUTE, untilMs: NOW + 570 * MINUTE },
-    ...{ by: '', answeredMs: 0, claim: '', isNotified: false },
+    id: `r-${agent}`,
+    namespace,
+    agent,
+    user: 'ann',
+    policy: `${namespace}/team`,
+    what: 'more',
+    digest: '',
+    shown: '',
+    subject: agent,
+    state: 'open',
+    askedMs: NOW - MINUTE,
+    untilMs: NOW + 570 * MINUTE,
+    by: '',
+    answeredMs: 0,
+    claim: '',
+    isNotified: false,
     budget: { rule, key: ['trusted', '', agent], payer: '', unit: 'USD', amount: 5 * USD },
     ...given,
   };

@@ -63,22 +63,18 @@ const { period: _, ...RATE } = {
 const deniedByRate = (given: Partial<KeyView>) =>
   denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
     {
-      ...{
-        policy: 'a/team',
-        limit: 'day',
-        unit: 'TotalTokens',
-        mode: 'Enforce',
-        match: {},
-        key: { agent: 'x' },
-      },
-      ...{
-        quota: 2e6,
-        burst: 2e6,
-        windowSeconds: 3_600,
-        usedPercent: 90,
-        remaining: 2e5,
-        resetSeconds: 54 * 60,
-      },
+      policy: 'a/team',
+      limit: 'day',
+      unit: 'TotalTokens',
+      mode: 'Enforce',
+      match: {},
+      key: { agent: 'x' },
+      quota: 2e6,
+      burst: 2e6,
+      windowSeconds: 3_600,
+      usedPercent: 90,
+      remaining: 2e5,
+      resetSeconds: 54 * 60,
       ...given,
     },
   ]);

@@ -52,7 +52,11 @@ describe('a quarantine', () => {
     ['team', { namespace: 'team', runaway: '0000000a' }],
   ])('in the namespace %s stops that runaway alone, for ten minutes', (namespace, target) => {
     expect(toQuarantineAct(quarantine, namespace, 5_000)).toStrictEqual({
-      ...{ kind: 'stop', target, by: 'the policy p', atMs: 5_000, untilMs: 605_000 },
+      kind: 'stop',
+      target,
+      by: 'the policy p',
+      atMs: 5_000,
+      untilMs: 605_000,
       reason: 'x'.repeat(MAX_REASON_LENGTH),
     });
   });

@@ -28,7 +28,9 @@ import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 const DAY_MS = 24 * HOUR_MS;
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = JSON.stringify({
-  ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'test' } },
+  apiVersion: 'flyball.dev/v1alpha1',
+  kind: 'RateLimitPolicy',
+  metadata: { name: 'test' },
   spec: {
     limits: [
       { name: 'all', unit: 'Requests', budget: { limit: 1_000, period: 'Day' } },
@@ -122,7 +124,8 @@ describe('a restore', () => {
     const lines = await readAuditLog(store);
     expect(verifyAuditLog(lines)).toMatchObject({ kind: 'unbroken', entries: 3 });
     expect(entriesOf(lines)[1]).toMatchObject({
-      ...{ by: 'bob', at: '2026-03-02T01:00:00.000Z' },
+      by: 'bob',
+      at: '2026-03-02T01:00:00.000Z',
       gap: { since: '2026-03-02T00:00:00.000Z', spentPercent: 10 },
     });
     expect(verifyAuditLog(lines.toSpliced(1, 1))).toMatchObject({
@@ -137,8 +140,14 @@ describe('a restore', () => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
       ([user, used]): UseRecord => ({
-        ...{ ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day', kind: 'key', payer: '' },
-        ...{ key: ['trusted', user, user], used, wallMs, mostAllowed: 100, periodEndMs: START_MS + DAY_MS },
+        ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day',
+        kind: 'key',
+        payer: '',
+        key: ['trusted', user, user],
+        used,
+        wallMs,
+        mostAllowed: 100,
+        periodEndMs: START_MS + DAY_MS,
       }),
     );
     const epoch = claim.kind === 'written' ? claim.revision : 0;

@@ -20,7 +20,9 @@ const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 2
 );
 const BUCKET: BucketName = {
   ruleId: 'ClusterRateLimitPolicy/test/all/Requests//Total',
-  ...{ kind: 'key', key: ['trusted', ''], payer: '' },
+  kind: 'key',
+  key: ['trusted', ''],
+  payer: '',
 };
 
 let world: ControlWorld;

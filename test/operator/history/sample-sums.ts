@@ -10,8 +10,17 @@ export const EVER = { fromMs: 0, toMs: 10 ** 14 };
 
 export function sumOf(given: Partial<HourSum> = {}): HourSum {
   return {
-    ...{ hourMs: START_MS, namespace: 'team', agent: 'coder', user: 'unknown', session: 'unknown' },
-    ...{ tool: 'unknown', model: 'gpt-5', upstream: 'openai', ...NO_AMOUNTS, calls: 1, spendMicros: 10 },
+    hourMs: START_MS,
+    namespace: 'team',
+    agent: 'coder',
+    user: 'unknown',
+    session: 'unknown',
+    tool: 'unknown',
+    model: 'gpt-5',
+    upstream: 'openai',
+    ...NO_AMOUNTS,
+    calls: 1,
+    spendMicros: 10,
     ...given,
   };
 }

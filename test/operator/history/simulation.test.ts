@@ -77,8 +77,10 @@ class World {
 
   #use({ namespace, sums }: Sidecar): void {
     const sum = sumOf({
-      ...{ namespace, hourMs: this.#wallMs - (this.#wallMs % HOUR_MS) },
-      ...{ agent: this.#pick(['x', 'y', 'z']), session: this.#pick(['1', '2', '3']) },
+      namespace,
+      hourMs: this.#wallMs - (this.#wallMs % HOUR_MS),
+      agent: this.#pick(['x', 'y', 'z']),
+      session: this.#pick(['1', '2', '3']),
       spendMicros: Math.floor(this.random() * 10 ** 6),
     });
     this.used.push(sum);

@@ -45,7 +45,8 @@ export class FakeApi {
       ...body,
       metadata: {
         ...(body.metadata as Metadata),
-        ...{ name: path.split('/').at(-1), ...(namespace !== undefined && { namespace }) },
+        name: path.split('/').at(-1),
+        ...(namespace !== undefined && { namespace }),
         uid: old.uid ?? `uid-${version}`,
         generation: Number(old.generation ?? 0) + (before !== undefined && isSame ? 0 : 1),
         resourceVersion: String(version),

@@ -27,7 +27,9 @@ export const INVALID: Resource = {
   spec: {
     limits: [
       {
-        ...{ name: 'calls', unit: 'Requests', rates: [{ limit: 1, window: '1s' }] },
+        name: 'calls',
+        unit: 'Requests',
+        rates: [{ limit: 1, window: '1s' }],
         match: { when: 'user == 5' },
       },
     ],

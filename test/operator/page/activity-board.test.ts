@@ -6,21 +6,28 @@ import { toActivityText } from '../../../wire/activity-message.ts';
 const STREAM = {};
 
 const denial = (atMs: number, policy = 'team/day'): LimitedDecision => ({
-  ...{ id: `d${atMs}`, atMs, outcome: 'deny', user: 'ann', session: 's', subject: 'gpt-5' },
-  ...{ reason: 'BUDGET_EXHAUSTED', waitMs: 5, policy, limit: 'usd', detail: '' },
+  id: `d${atMs}`,
+  atMs,
+  outcome: 'deny',
+  user: 'ann',
+  session: 's',
+  subject: 'gpt-5',
+  reason: 'BUDGET_EXHAUSTED',
+  waitMs: 5,
+  policy,
+  limit: 'usd',
+  detail: '',
 });
 
 const textOf = (...agents: Partial<AgentActivity>[]): string =>
   toActivityText(
     agents.map((given) => ({
-      ...{
-        namespace: 'claimed',
-        agent: 'coder',
-        lastAllowedMs: 1,
-        openCalls: 2,
-        heldCalls: 1,
-        decisions: [],
-      },
+      namespace: 'claimed',
+      agent: 'coder',
+      lastAllowedMs: 1,
+      openCalls: 2,
+      heldCalls: 1,
+      decisions: [],
       ...given,
     })),
     50,

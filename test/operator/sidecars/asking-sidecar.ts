@@ -58,9 +58,12 @@ export class AskingSidecar {
   ask(rules: readonly string[]): Promise<ReserveReply> {
     const id = this.#borrower.reserve(
       {
-        ...{ rules, cost: createRequestCost(), metering: 'complete' },
+        rules,
+        cost: createRequestCost(),
+        metering: 'complete',
         call: createCall({ tenant: 'default', pod: this.#hello.name }),
-        ...{ maxHoldMs: 0, callerHash: 1 },
+        maxHoldMs: 0,
+        callerHash: 1,
       },
       Math.floor(performance.now()),
     );

@@ -106,7 +106,11 @@ describe('a replica with tokens', () => {
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 };
 const NOTHING: AccessSettings = {
-  ...{ listen: LOOPBACK, tlsCert: undefined, tlsKey: undefined, tlsCa: undefined, tokenFile: undefined },
+  listen: LOOPBACK,
+  tlsCert: undefined,
+  tlsKey: undefined,
+  tlsCa: undefined,
+  tokenFile: undefined,
 };
 
 describe('the access to a replica', () => {

@@ -44,29 +44,44 @@ async function join(instance: string): Promise<ControlClient> {
 }
 
 const NOTHING: SidecarReport = {
-  ...{ shard: SHARD, epoch: 0, session: 0, seq: 1, revision: 1, decided: [], endedBelow: 1 },
-  ...{
-    asks: [],
-    ends: [],
-    topUps: [],
-    leases: [],
-    shares: [],
-    equalParts: [],
-    toldRunning: true,
-    leaving: false,
-  },
+  shard: SHARD,
+  epoch: 0,
+  session: 0,
+  seq: 1,
+  revision: 1,
+  decided: [],
+  endedBelow: 1,
+  asks: [],
+  ends: [],
+  topUps: [],
+  leases: [],
+  shares: [],
+  equalParts: [],
+  toldRunning: true,
+  leaving: false,
 };
 
 const NO_PART = { milliPerS: 0, burst: 0 };
 const NO_LEASE = {
-  ...{ bucket: 1, leaseSeq: 0, returned: 0, demandMilliPerS: 0, sureMilliPerS: 0, callSize: 1, level: 0 },
+  bucket: 1,
+  leaseSeq: 0,
+  returned: 0,
+  demandMilliPerS: 0,
+  sureMilliPerS: 0,
+  callSize: 1,
+  level: 0,
 } as const;
 
 function askOf(id: number, pod: string): SidecarReport['asks'][number] {
   return {
-    ...{ id, rules: [RULE], cost: createRequestCost(), metering: 'complete' },
+    id,
+    rules: [RULE],
+    cost: createRequestCost(),
+    metering: 'complete',
     call: createCall({ tenant: 'default', pod }),
-    ...{ maxHoldMs: 0, callerHash: 1, isRunning: false },
+    maxHoldMs: 0,
+    callerHash: 1,
+    isRunning: false,
   };
 }
 

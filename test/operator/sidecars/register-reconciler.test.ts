@@ -20,8 +20,16 @@ const HOUR_MS = 3_600_000;
 
 /** As the version before shares has written it. */
 const FAR = {
-  ...{ instance: 'far', name: 'pod', namespace: 'default', agent: 'coder', version: '0.1.0', lineage: '' },
-  ...{ revision: 1, place: 'here', podUid: '', problem: '' },
+  instance: 'far',
+  name: 'pod',
+  namespace: 'default',
+  agent: 'coder',
+  version: '0.1.0',
+  lineage: '',
+  revision: 1,
+  place: 'here',
+  podUid: '',
+  problem: '',
 };
 
 let clock: FakeClock;

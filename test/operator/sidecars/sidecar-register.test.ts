@@ -29,7 +29,10 @@ function open(replica: string, through = store) {
   const clock = createFakeClock();
   const registered: string[] = [];
   const register = new SidecarRegister({
-    ...{ store: through, clock, log: SILENT, replica },
+    store: through,
+    clock,
+    log: SILENT,
+    replica,
     registered: (instance) => registered.push(instance),
   });
   onTestFinished(() => register.close());

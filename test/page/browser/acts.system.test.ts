@@ -63,8 +63,9 @@ describe('by keyboard alone', () => {
     await page.keyboard.type('too dear\n');
     await said(stage, 'Stopped support-triage');
     expect(source.stops.at(-1)).toMatchObject({
-      ...{ target: { namespace: 'support', agent: 'support-triage' } },
-      ...{ untilMs: NOW_MS + 3_600_000, reason: 'too dear' },
+      target: { namespace: 'support', agent: 'support-triage' },
+      untilMs: NOW_MS + 3_600_000,
+      reason: 'too dear',
     });
     await shows(page.getByRole('dialog'), 'Stopped by lead');
     await page.keyboard.press('Escape');

@@ -113,8 +113,14 @@ export function busyScene(): Scene {
     revision: 14,
   });
   scene.limits.push(monthBudget(scene, 3_500), {
-    ...{ policy: 'support/agents', limit: 'calls', key: { agent: 'support-triage' }, unit: 'Requests' },
-    ...{ quota: 120, used: 41, windowSeconds: 60, resetSeconds: 20 },
+    policy: 'support/agents',
+    limit: 'calls',
+    key: { agent: 'support-triage' },
+    unit: 'Requests',
+    quota: 120,
+    used: 41,
+    windowSeconds: 60,
+    resetSeconds: 20,
   });
   return scene;
 }
@@ -169,9 +175,17 @@ export function sumOf(
   const pick = (list: readonly string[], words: string): string =>
     list[Math.floor(list.length * noise(words))] ?? '';
   return {
-    ...{ ...NO_AMOUNTS, hourMs, namespace, agent, spendMicros, calls: Math.ceil(spendMicros / 19_000) },
-    ...{ user: pick(USERS, agent), model: pick(MODELS, agent + ((hourMs / HOUR_MS) % 2)) },
-    ...{ session: `run-${Math.floor(1e3 + 9e3 * noise(agent))}`, tool: 'unknown', upstream: 'openai' },
+    ...NO_AMOUNTS,
+    hourMs,
+    namespace,
+    agent,
+    spendMicros,
+    calls: Math.ceil(spendMicros / 19_000),
+    user: pick(USERS, agent),
+    model: pick(MODELS, agent + ((hourMs / HOUR_MS) % 2)),
+    session: `run-${Math.floor(1e3 + 9e3 * noise(agent))}`,
+    tool: 'unknown',
+    upstream: 'openai',
   };
 }
 
@@ -220,8 +234,11 @@ function activityOf(member: Member): AgentActivity {
   const { agent, namespace, state } = member;
   const isCalling = state === undefined || state === 'held';
   return {
-    ...{ agent, namespace, lastAllowedMs: isCalling ? NOW_MS : NOW_MS - 52 * MINUTE_MS },
-    ...{ openCalls: isCalling ? 1 : 0, heldCalls: state === 'held' ? 1 : 0 },
+    agent,
+    namespace,
+    lastAllowedMs: isCalling ? NOW_MS : NOW_MS - 52 * MINUTE_MS,
+    openCalls: isCalling ? 1 : 0,
+    heldCalls: state === 'held' ? 1 : 0,
     decisions: decisionsOf(member),
   };
 }
@@ -243,29 +260,27 @@ function decisionsOf(member: Member): LimitedDecision[] {
 function denialOf(member: Member, atMs: number): LimitedDecision {
   const { policy, limit, quota, used } = dayBudget(member);
   return {
-    ...{
-      id: `01KCEH${atMs.toString(32).toUpperCase()}7QX4MB2ZTRW`,
-      atMs,
-      outcome: 'deny',
-      user: 'sre',
-      session: '',
-    },
-    ...{
-      subject: 'gpt-5.1',
-      reason: 'BUDGET_EXHAUSTED',
-      waitMs: MIDNIGHT_MS - atMs,
-      policy,
-      limit,
-      detail: '',
-    },
+    id: `01KCEH${atMs.toString(32).toUpperCase()}7QX4MB2ZTRW`,
+    atMs,
+    outcome: 'deny',
+    user: 'sre',
+    session: '',
+    subject: 'gpt-5.1',
+    reason: 'BUDGET_EXHAUSTED',
+    waitMs: MIDNIGHT_MS - atMs,
+    policy,
+    limit,
+    detail: '',
     violation: {
-      ...{
-        policy: { namespace: member.namespace, name: 'agents', revision: 14 },
-        limit,
-        unit: 'USD',
-        per: ['agent'],
-      },
-      ...{ quota, windowSeconds: 86_400, period: 'Day', remaining: quota - used, requested: 200_000 },
+      policy: { namespace: member.namespace, name: 'agents', revision: 14 },
+      limit,
+      unit: 'USD',
+      per: ['agent'],
+      quota,
+      windowSeconds: 86_400,
+      period: 'Day',
+      remaining: quota - used,
+      requested: 200_000,
     },
   };
 }
@@ -273,13 +288,15 @@ function denialOf(member: Member, atMs: number): LimitedDecision {
 /** Of a member of a scene. */
 export function dayBudget({ agent, namespace, today, budget = 0, state }: Member): SceneLimit {
   return {
-    ...{ policy: `${namespace}/agents`, limit: 'daily-spend', key: { agent }, unit: 'USD', period: 'Day' },
-    ...{
-      quota: micros(budget),
-      used: micros(today),
-      windowSeconds: 86_400,
-      resetSeconds: (MIDNIGHT_MS - NOW_MS) / 1_000,
-    },
+    policy: `${namespace}/agents`,
+    limit: 'daily-spend',
+    key: { agent },
+    unit: 'USD',
+    period: 'Day',
+    quota: micros(budget),
+    used: micros(today),
+    windowSeconds: 86_400,
+    resetSeconds: (MIDNIGHT_MS - NOW_MS) / 1_000,
     ...(state === 'held' && { usedPerSecond: 245 }),
   };
 }
@@ -289,16 +306,15 @@ export function monthBudget({ sums }: Scene, dollars: number): SceneLimit {
   const [fromMs, toMs] = [Date.UTC(2026, 11), Date.UTC(2027, 0)];
   const used = sums.reduce((sum, { hourMs, spendMicros }) => sum + (hourMs >= fromMs ? spendMicros : 0), 0);
   return {
-    ...{
-      policy: '/company',
-      limit: 'monthly-spend',
-      key: {},
-      unit: 'USD',
-      period: 'Month',
-      quota: micros(dollars),
-      used,
-    },
-    ...{ windowSeconds: 2_678_400, resetSeconds: (toMs - NOW_MS) / 1_000 },
+    policy: '/company',
+    limit: 'monthly-spend',
+    key: {},
+    unit: 'USD',
+    period: 'Month',
+    quota: micros(dollars),
+    used,
+    windowSeconds: 2_678_400,
+    resetSeconds: (toMs - NOW_MS) / 1_000,
   };
 }
 
@@ -309,17 +325,19 @@ function questionOf(member: Member): Approval {
   const id = (hashString(agent) >>> 0).toString(16);
   const budget = { rule, key, payer, unit: 'USD', amount: micros(5), endMs: MIDNIGHT_MS } as const;
   return {
-    ...{
-      id,
-      subject: id,
-      namespace,
-      agent,
-      user: 'lead',
-      policy: limit.policy,
-      state: 'open',
-      askedMs: NOW_MS - 2 * MINUTE_MS,
-    },
-    ...{ untilMs: MIDNIGHT_MS, by: '', answeredMs: 0, claim: '', isNotified: false },
+    id,
+    subject: id,
+    namespace,
+    agent,
+    user: 'lead',
+    policy: limit.policy,
+    state: 'open',
+    askedMs: NOW_MS - 2 * MINUTE_MS,
+    untilMs: MIDNIGHT_MS,
+    by: '',
+    answeredMs: 0,
+    claim: '',
+    isNotified: false,
     ...(state === 'asks'
       ? { what: `${limit.policy}/${limit.limit}`, digest: '', shown: '', budget }
       : { what: 'the tool delete_rows', digest: 'd', shown: `{"table":"${CANARY}"}` }),

@@ -35,7 +35,12 @@ export class ScriptedSource implements PageSource {
     const { agents, sidecars, limits } = this.scene;
     const views = limits.map((limit) => this.#toView(limit)).sort((a, b) => b.usedPercent - a.usedPercent);
     return {
-      ...{ revision: 14, sidecars, agents, limits: views, omittedKeys: 0, stops: this.activeStops() },
+      revision: 14,
+      sidecars,
+      agents,
+      limits: views,
+      omittedKeys: 0,
+      stops: this.activeStops(),
       approvals: this.#book.filter(({ state }) => state === 'open'),
     };
   }
@@ -95,8 +100,17 @@ export class ScriptedSource implements PageSource {
     const extra = period && this.budgets.length > 0 ? this.extraOf(bucketOf(each)) : 0;
     const amount = (steps: number) => toAmountOf(unit, steps);
     return {
-      ...{ policy, limit, unit, key, mode: 'Enforce', match: {}, windowSeconds, resetSeconds },
-      ...{ quota: amount(quota), burst: amount(quota), remaining: amount(quota + extra - used) },
+      policy,
+      limit,
+      unit,
+      key,
+      mode: 'Enforce',
+      match: {},
+      windowSeconds,
+      resetSeconds,
+      quota: amount(quota),
+      burst: amount(quota),
+      remaining: amount(quota + extra - used),
       ...(period && { period, timeZone: 'UTC' }),
       ...(extra > 0 && { extra: amount(extra), used: amount(used) }),
       ...(usedPerSecond && { usedPerSecond: amount(usedPerSecond) }),

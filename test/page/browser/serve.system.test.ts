@@ -52,8 +52,11 @@ async function startAll() {
     return response.status;
   };
   return {
-    ...{ ...(await openTab(browser, { timezoneId: middayZone() })), meter: provider.meter, call },
-    ...{ url: printed(/The page is at (\S+)/), code: printed(/the code (\w{5}-\w{5})/) },
+    ...(await openTab(browser, { timezoneId: middayZone() })),
+    meter: provider.meter,
+    call,
+    url: printed(/The page is at (\S+)/),
+    code: printed(/the code (\w{5}-\w{5})/),
   };
 }
 

@@ -75,7 +75,11 @@ export async function openStage(
   const url = `http://127.0.0.1:${server.port}/`;
   await page.clock.setFixedTime(NOW_MS);
   return {
-    ...{ ...tab, url, source, history, clock },
+    ...tab,
+    url,
+    source,
+    history,
+    clock,
     async visit(rest = '') {
       await page.goto(url + rest);
     },

@@ -97,8 +97,12 @@ describe('the month', () => {
   };
   const monthWith = (budget: number | null): Month => ({
     // In the zone of this machine, as the server gives it in that of the browser.
-    ...{ from: new Date(2026, 11).toISOString(), to: new Date(2027, 0).toISOString() },
-    ...{ spent: 1_900e6, days: new Array(29).fill(0), forecast, budget: budget && 1e6 * budget },
+    from: new Date(2026, 11).toISOString(),
+    to: new Date(2027, 0).toISOString(),
+    spent: 1_900e6,
+    days: new Array(29).fill(0),
+    forecast,
+    budget: budget && 1e6 * budget,
   });
 
   it.each([

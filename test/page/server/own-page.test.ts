@@ -41,7 +41,9 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   let calls = 0;
   // The provider rounds once for each key, and Flyball once for each call.
   const optionsOf = (agent: string, path: string, user: string) => ({
-    ...{ baseURL: `${governed.url}/@${agent}/${path}`, apiKey: `CANARY-key-${calls++}`, maxRetries: 0 },
+    baseURL: `${governed.url}/@${agent}/${path}`,
+    apiKey: `CANARY-key-${calls++}`,
+    maxRetries: 0,
     defaultHeaders: { 'flyball-user': user, 'flyball-session': `${agent}-${user}` },
   });
   const openai = (agent: string, user = 'u') => new OpenAI(optionsOf(agent, 'openai/v1', user));

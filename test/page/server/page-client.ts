@@ -22,7 +22,10 @@ export function pageAt(port: number, timeZone = 'UTC', headers: Record<string, s
       headers: { 'content-type': 'application/json', ...more },
     });
   return {
-    ...{ url, texts, send, post },
+    url,
+    texts,
+    send,
+    post,
     overview: () => send<Overview>('overview'),
     stop: (namespace: string, agent: string, more?: Record<string, string>) =>
       post('stops', { on: { namespace, agent }, until: null, reason: 'it loops' }, more),

@@ -205,7 +205,10 @@ describe('a viewer of one namespace', () => {
     expect(root.texts.filter((text) => !/secret|7777|Several/.test(text))).toEqual([]);
     expect(ann.texts.filter((text) => /secret|7777|1555/.test(text))).toEqual([]);
     expect(await ann.overview()).toMatchObject({
-      ...{ namespaces: ['a'], month: { spent: 2 }, agents: { count: 2 }, limits: 2 },
+      namespaces: ['a'],
+      month: { spent: 2 },
+      agents: { count: 2 },
+      limits: 2,
       blocked: [
         { id: 'cluster', mayAct: false },
         { state: 'stopped', mayAct: false },

@@ -101,7 +101,9 @@ export async function startPage(
     findBudgets: async ({ limit, key }) => ({
       rules: [],
       buckets: ['', 'eve'].map((user) => ({
-        ...{ ruleId: `RateLimitPolicy/${limit}/USD/agent/Day`, kind: 'key', payer: '' },
+        ruleId: `RateLimitPolicy/${limit}/USD/agent/Day`,
+        kind: 'key',
+        payer: '',
         key: ['trusted', user, ...Object.values(key)],
       })),
     }),

@@ -71,7 +71,9 @@ export async function startAgent(options: AgentOptions = {}): Promise<Agent> {
 function createApp(url: string, options: AgentOptions, jobs: Job[]): RequestListener {
   const { version: protocolVersion = '1.0' } = options;
   const card = AgentCard.fromJSON({
-    ...{ name: 'researcher', description: 'Finds things out.', version: '1' },
+    name: 'researcher',
+    description: 'Finds things out.',
+    version: '1',
     capabilities: { streaming: true, extendedAgentCard: true },
     supportedInterfaces: [
       { url: `${url}/rpc`, protocolBinding: 'JSONRPC', protocolVersion },

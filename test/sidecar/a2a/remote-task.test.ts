@@ -38,8 +38,14 @@ function follow(answer: A2aNews | undefined) {
   };
   new RemoteTasks(tasks).follow('/rpc', {
     user: 'ann',
-    ...{ caller: CALLER, upstream: 'researcher', tool: 'rpc', remoteId: 't', agent: { ask } },
-    ...{ isStopped: () => false, renew: () => undefined, settle: () => ++seen.settled },
+    caller: CALLER,
+    upstream: 'researcher',
+    tool: 'rpc',
+    remoteId: 't',
+    agent: { ask },
+    isStopped: () => false,
+    renew: () => undefined,
+    settle: () => ++seen.settled,
   });
   return { tasks, seen };
 }

@@ -163,7 +163,9 @@ describe('over other protocols', () => {
     const { url, person, bank } = await startAsking();
     const send = async (...amounts: number[]): Promise<string> => {
       const calls = amounts.map((amount, id) => ({
-        ...{ jsonrpc: '2.0', id, method: 'tools/call' },
+        jsonrpc: '2.0',
+        id,
+        method: 'tools/call',
         params: { name: 'make_payment', arguments: { amount } },
       }));
       const headers = { 'content-type': 'application/json', accept: 'application/json, text/event-stream' };

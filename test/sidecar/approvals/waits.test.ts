@@ -27,7 +27,9 @@ function startGate(spec: object) {
   const clock = createFakeClock();
   onTestFinished(() => void vi.useRealTimers());
   const keeper: ApprovalKeeper = new ApprovalKeeper({
-    ...{ clock, books: new LocalApprovalStore(undefined, SILENT), answered: () => undefined },
+    clock,
+    books: new LocalApprovalStore(undefined, SILENT),
+    answered: () => undefined,
     budgets: { act: (act) => governor.changeBudget(act) },
   });
   const opened: string[] = [];

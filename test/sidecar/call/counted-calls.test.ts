@@ -107,8 +107,14 @@ describe('a call that was counted in the answer of a model', () => {
   it('keeps its match when it does not reach its server', () => {
     const { start, allows } = afterAsking();
     start(SAME).allowed?.settle({
-      ...{ actual: UNSENT, outcome: 'upstream-failed', status: 502, failure: 'UPSTREAM_UNREACHABLE' },
-      ...{ usage: undefined, spendMicros: undefined, estimated: false, estimateError: undefined },
+      actual: UNSENT,
+      outcome: 'upstream-failed',
+      status: 502,
+      failure: 'UPSTREAM_UNREACHABLE',
+      usage: undefined,
+      spendMicros: undefined,
+      estimated: false,
+      estimateError: undefined,
     });
     expect(allows(SAME)).toBe(true);
   });

@@ -30,7 +30,11 @@ async function follow(address: string, pod: string): Promise<Governor> {
   const [clock, settings] = [createClock(), defaultSettings()];
   const plane = new ControlPlane({
     stopsChanged: () => undefined,
-    ...{ clock, settings, version: '0.0.0', log: SILENT, workload: { ...WORKLOAD, pod } },
+    clock,
+    settings,
+    version: '0.0.0',
+    log: SILENT,
+    workload: { ...WORKLOAD, pod },
     control: { addresses: [address], isEncrypted: false },
     metrics: createMetrics(createTelemetry(clock)),
   });

@@ -86,7 +86,9 @@ describe('a call that an owner has granted', () => {
 
   it('is given back while it is held here, and reserved again after the hold', () => {
     const slot = createRule({
-      ...{ limit: 'slot', unit: 'Concurrency', maxWaitMs: 60_000 },
+      limit: 'slot',
+      unit: 'Concurrency',
+      maxWaitMs: 60_000,
       shape: { capacity: 1, limit: 0, windowMs: 0 },
     });
     const { governor, call, settled, decided, grant } = ask(slot, shared);

@@ -40,7 +40,9 @@ export async function startProxy(
   onTestFinished(() => governed.close());
   const { port } = governed.sidecar;
   return {
-    ...{ ...governed, seen, tunnels },
+    ...governed,
+    seen,
+    tunnels,
     ask: async (path, { body, ...asked } = {}) => {
       const [answer] = await once(request({ host: '127.0.0.1', port, path, ...asked }).end(body), 'response');
       return { status: answer.statusCode, headers: answer.headers, body: await text(answer) };

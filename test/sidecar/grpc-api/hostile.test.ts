@@ -105,8 +105,10 @@ describe('hostile input', () => {
     const session = http2.connect(`http://${target}`);
     onTestFinished(() => session.destroy());
     const stream = session.request({
-      ...{ ':method': 'POST', ':path': `/${LimitsService.typeName}/Reserve` },
-      ...{ 'content-type': 'application/grpc', te: 'trailers' },
+      ':method': 'POST',
+      ':path': `/${LimitsService.typeName}/Reserve`,
+      'content-type': 'application/grpc',
+      te: 'trailers',
     });
     const prefix = Buffer.alloc(5);
     prefix.writeUInt32BE(16 * 1_024 + 1, 1);

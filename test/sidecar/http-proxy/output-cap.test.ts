@@ -168,7 +168,9 @@ describe('a call under a strict limit', () => {
   it('passes with such tools under a learned limit', async () => {
     await start(OUTPUT.replace('Strict', 'Learned'), 24);
     const answer = await post('/openai/v1/responses', {
-      ...{ model: 'gpt-5-mini', input: 'hello', tools: [{ type: 'web_search' }] },
+      model: 'gpt-5-mini',
+      input: 'hello',
+      tools: [{ type: 'web_search' }],
     });
     await answer.text();
     expect(answer.status).toBe(200);

@@ -18,7 +18,8 @@ function ask(text: string, agent: Agent | false, headers: Record<string, string>
   const body = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: text }] });
   return new Promise((resolve, reject) => {
     const sent = request(`${governed.openaiBaseUrl}/chat/completions`, {
-      ...{ agent, method: 'POST' },
+      agent,
+      method: 'POST',
       headers: { 'content-type': 'application/json', ...headers },
     });
     sent.on('error', reject).on('response', (answer) => {

@@ -10,7 +10,10 @@ const reportsOf = (amount: fc.Arbitrary<unknown>): fc.Arbitrary<string> =>
     .record(
       {
         outcome: fc.constantFrom('complete', 'failed', 'cancelled'),
-        ...{ computeMs: amount, costUsd: amount, inputTokens: amount, outputTokens: amount },
+        computeMs: amount,
+        costUsd: amount,
+        inputTokens: amount,
+        outputTokens: amount,
       },
       { requiredKeys: ['outcome'] },
     )

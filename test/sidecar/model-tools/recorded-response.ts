@@ -10,8 +10,16 @@ export function recordWrites() {
   const nothing = (): void => undefined;
   const write = (data: Buffer): void => void writes.push(data);
   const out: ResponseWriter = {
-    ...{ keepsAlive: true, hasBegun: true, isBehind: false, write, end: write },
-    ...{ on: nothing, inform: nothing, begin: nothing, flushHead: nothing, destroy: nothing },
+    keepsAlive: true,
+    hasBegun: true,
+    isBehind: false,
+    write,
+    end: write,
+    on: nothing,
+    inform: nothing,
+    begin: nothing,
+    flushHead: nothing,
+    destroy: nothing,
   };
   return { out, writes };
 }

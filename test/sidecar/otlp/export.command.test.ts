@@ -58,7 +58,10 @@ async function run(flags: readonly string[], variables: NodeJS.ProcessEnv) {
     '1m',
   ];
   const env = {
-    ...{ ...PATIENT, OTEL_SERVICE_NAME: 'shop', OPENAI_BASE_URL: provider.openaiBaseUrl, ...variables },
+    ...PATIENT,
+    OTEL_SERVICE_NAME: 'shop',
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+    ...variables,
     NODE_OPTIONS: `--import ${folder.pathOf('watch.mjs')}`,
   };
   return flyball(['run', ...usual, ...flags, '--', process.execPath, folder.pathOf('agent.mjs')], { env });

@@ -37,7 +37,11 @@ export function readExported(text: string) {
 function toSpan(span: SpanJson) {
   const { name, traceId, spanId } = span;
   return {
-    ...{ name, traceId, spanId, parentId: span.parentSpanId || undefined, state: span.traceState },
+    name,
+    traceId,
+    spanId,
+    parentId: span.parentSpanId || undefined,
+    state: span.traceState,
     kind: ['', 'internal', 'server', 'client'][span.kind],
     isError: span.status?.code === 2,
     startMs: Number(span.startTimeUnixNano) / 1e6,

@@ -46,25 +46,37 @@ const RESOURCE = ['resource', { 1: ATTRIBUTES, 2: ['droppedAttributesCount', uin
 const SCOPE = ['scope', { 1: ['name', text] }] as const;
 
 const SPAN: Message = {
-  ...{ 1: ['traceId', id(16)], 2: ['spanId', id(8)], 3: ['traceState', text], 4: ['parentSpanId', id(8)] },
-  ...{
-    5: ['name', text],
-    6: ['kind', uint],
-    7: ['startTimeUnixNano', fixed64],
-    8: ['endTimeUnixNano', fixed64],
-  },
-  ...{ 9: ATTRIBUTES, 10: ['droppedAttributesCount', uint], 12: ['droppedEventsCount', uint] },
-  ...{ 14: ['droppedLinksCount', uint], 15: ['status', { 3: ['code', uint] }], 16: ['flags', fixed32] },
+  1: ['traceId', id(16)],
+  2: ['spanId', id(8)],
+  3: ['traceState', text],
+  4: ['parentSpanId', id(8)],
+  5: ['name', text],
+  6: ['kind', uint],
+  7: ['startTimeUnixNano', fixed64],
+  8: ['endTimeUnixNano', fixed64],
+  9: ATTRIBUTES,
+  10: ['droppedAttributesCount', uint],
+  12: ['droppedEventsCount', uint],
+  14: ['droppedLinksCount', uint],
+  15: ['status', { 3: ['code', uint] }],
+  16: ['flags', fixed32],
 };
 
 const TIMES: Message = { 2: ['startTimeUnixNano', fixed64], 3: ['timeUnixNano', fixed64] };
 const NUMBERS = ['dataPoints[]', { ...TIMES, 4: ['asDouble', double], 7: ATTRIBUTES }] as const;
 const BUCKETS: Message = {
-  ...{ ...TIMES, 4: ['count', fixed64], 5: ['sum', double], 9: ATTRIBUTES },
-  ...{ 6: ['bucketCounts', packed(fixed64)], 7: ['explicitBounds', packed(double)] },
+  ...TIMES,
+  4: ['count', fixed64],
+  5: ['sum', double],
+  9: ATTRIBUTES,
+  6: ['bucketCounts', packed(fixed64)],
+  7: ['explicitBounds', packed(double)],
 };
 const METRIC: Message = {
-  ...{ 1: ['name', text], 2: ['description', text], 3: ['unit', text], 5: ['gauge', { 1: NUMBERS }] },
+  1: ['name', text],
+  2: ['description', text],
+  3: ['unit', text],
+  5: ['gauge', { 1: NUMBERS }],
   7: ['sum', { 1: NUMBERS, 2: ['aggregationTemporality', uint], 3: ['isMonotonic', bool] }],
   9: ['histogram', { 1: ['dataPoints[]', BUCKETS], 2: ['aggregationTemporality', uint] }],
 };

@@ -165,7 +165,9 @@ it('a denied call says its limit, its reason and the wait that its caller was gi
   await askChat(traced, chatBody({}));
   const [, span, shadowed] = (await traced.finish()).spans;
   expect(span).toMatchObject({
-    ...{ name: 'chat gpt-5-mini', isError: true, parentId: undefined },
+    name: 'chat gpt-5-mini',
+    isError: true,
+    parentId: undefined,
     attributes: {
       'flyball.decision.id': denied.headers.get('flyball-decision'),
       'flyball.outcome': 'deny',
@@ -298,13 +300,11 @@ it('a reservation is a span from Reserve to Settle, a child of the context in it
   client.close();
   expect((await traced.finish()).spans).toMatchObject([
     {
-      ...{
-        name: 'chat gpt-5-mini',
-        kind: 'internal',
-        traceId: TRACE_ID,
-        parentId: CALLER_ID,
-        isError: false,
-      },
+      name: 'chat gpt-5-mini',
+      kind: 'internal',
+      traceId: TRACE_ID,
+      parentId: CALLER_ID,
+      isError: false,
       attributes: {
         'flyball.decision.id': decisionId,
         'gen_ai.usage.input_tokens': 90,

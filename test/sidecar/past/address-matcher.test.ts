@@ -10,18 +10,14 @@ import { defaultSettings } from '../defaults.ts';
 const [SERVICE, INGRESS, CDN] = ['10.96.0.7', '10.96.0.8', '203.0.113.9'];
 
 const ADDRESSES: Readonly<Record<string, string>> = {
-  ...{
-    llm: SERVICE,
-    'llm.models': SERVICE,
-    'llm.models.svc': SERVICE,
-    'llm.models.svc.cluster.local.': SERVICE,
-  },
-  ...{
-    'alias.models.svc': INGRESS,
-    'llm.corp.example': INGRESS,
-    'api.openai.com': CDN,
-    'router.example': CDN,
-  },
+  llm: SERVICE,
+  'llm.models': SERVICE,
+  'llm.models.svc': SERVICE,
+  'llm.models.svc.cluster.local.': SERVICE,
+  'alias.models.svc': INGRESS,
+  'llm.corp.example': INGRESS,
+  'api.openai.com': CDN,
+  'router.example': CDN,
 };
 
 const REVERSE: Readonly<Record<string, string>> = {

@@ -30,7 +30,10 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
   const folder = createFolder(files);
   onTestFinished(folder.remove);
   const pod = {
-    ...{ atMs: 1_000, hasCalled: false, excused: [] as string[], warnings: [] as string[] },
+    atMs: 1_000,
+    hasCalled: false,
+    excused: [] as string[],
+    warnings: [] as string[],
     list: (...rows: readonly string[]) => writeFileSync(folder.pathOf('tcp'), HEAD + rows.join('')),
     async startSidecar(proxyPorts: readonly number[] = []) {
       const clock = { nowMs: () => pod.atMs, wallMs: () => pod.atMs };
@@ -41,7 +44,12 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
       ];
       let reported: PodTraffic | undefined;
       const watch = new PastWatch({
-        ...{ folder: folder.path, own, ownPort: 15_582, clock, log, metrics: createMetrics(telemetry) },
+        folder: folder.path,
+        own,
+        ownPort: 15_582,
+        clock,
+        log,
+        metrics: createMetrics(telemetry),
         routes: { destinations, proxyPorts },
         record: await TrafficRecord.open(folder.path, clock, log),
         callers: () => ({ hasCalled: pod.hasCalled, excused: pod.excused }),

@@ -162,9 +162,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
         call: canary,
         user: canary,
       };
-      expect(JSON.stringify(toDenialResponse(denial, { ...CONTEXT, ...{ path: canary } }))).not.toContain(
-        'CANARY',
-      );
+      expect(JSON.stringify(toDenialResponse(denial, { ...CONTEXT, path: canary }))).not.toContain('CANARY');
     }
   });
 

@@ -13,7 +13,10 @@ import { responses } from '../../../sidecar/protocol/openai/responses/endpoint.t
 import type { Endpoint, ParsedRequest } from '../../../sidecar/protocol/protocol.ts';
 
 export const ENDPOINTS = {
-  ...{ chat, responses, embeddings, messages },
+  chat,
+  responses,
+  embeddings,
+  messages,
   hosted: hostedChat((model) => `hosted-${model}`),
   generate: generate('gemini', true),
   embed: embedContent('gemini'),

@@ -37,7 +37,9 @@ export function chatAnswer({ model, callsTool }: Turn, { usage, place }: ChatUsa
   const last = { last: { usage }, x_groq: { x_groq: { id: 'req_1', usage } }, extra: {}, none: {} }[place];
   return {
     whole: {
-      ...{ ...head, object: 'chat.completion', usage },
+      ...head,
+      object: 'chat.completion',
+      usage,
       choices: [{ index: 0, finish_reason, message: { role: 'assistant', ...message } }],
     },
     events: [
@@ -80,7 +82,8 @@ export function geminiAnswer({ model, callsTool }: Turn): Answer {
   const chunk = (parts: readonly object[], isLast: boolean): object => ({
     candidates: [{ content: { role: 'model', parts }, ...(isLast && { finishReason: 'STOP' }) }],
     usageMetadata: isLast ? { ...counts, totalTokenCount: 120, ...traffic } : traffic,
-    ...{ modelVersion: model, responseId: 'r1' },
+    modelVersion: model,
+    responseId: 'r1',
   });
   const call = chunk([{ functionCall: { name: TOOL, args: ARGS } }], true);
   const texts = WORDS.map((text, at) => chunk([{ text }], at === WORDS.length - 1));
@@ -125,19 +128,21 @@ export function claudeAnswer({ model, callsTool }: Turn): Answer {
 /** `isChat` is false for /api/generate. */
 export function ollamaAnswer({ model, callsTool }: Turn, isChat: boolean): Answer {
   const line = (content: string, rest: object, more: object = {}): object => ({
-    ...{ model, created_at: '2026-01-01T00:00:00Z' },
+    model,
+    created_at: '2026-01-01T00:00:00Z',
     ...(isChat ? { message: { role: 'assistant', content, ...more } } : { response: content }),
     ...rest,
   });
   const calls = { tool_calls: [{ id: 'call_1', function: { index: 0, name: TOOL, arguments: ARGS } }] };
   const done = {
-    ...{ done: true, done_reason: 'stop', ...(!isChat && { context: [1, 2, 3] }), total_duration: 5_000_000 },
-    ...{
-      prompt_eval_count: INPUT_TOKENS,
-      prompt_eval_duration: 7,
-      eval_count: OUTPUT_TOKENS,
-      eval_duration: 9,
-    },
+    done: true,
+    done_reason: 'stop',
+    ...(!isChat && { context: [1, 2, 3] }),
+    total_duration: 5_000_000,
+    prompt_eval_count: INPUT_TOKENS,
+    prompt_eval_duration: 7,
+    eval_count: OUTPUT_TOKENS,
+    eval_duration: 9,
   };
   const first = callsTool
     ? [line('', { done: false }, calls)]

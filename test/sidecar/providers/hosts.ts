@@ -53,7 +53,9 @@ const COUNTS = { prompt_tokens: INPUT_TOKENS, completion_tokens: OUTPUT_TOKENS, 
 const COST = { cost: 0.000_777, is_byok: false, cost_details: { upstream_inference_cost: 0.000_7 } };
 /** xAI counts reasoning beside the completion. */
 const XAI = {
-  ...{ ...COUNTS, completion_tokens: 5, completion_tokens_details: { reasoning_tokens: 15 } },
+  ...COUNTS,
+  completion_tokens: 5,
+  completion_tokens_details: { reasoning_tokens: 15 },
   cost_in_usd_ticks: 5_550_000,
 };
 

@@ -33,7 +33,8 @@ function chatSdk(
   create: (env: NodeJS.ProcessEnv) => OpenAI,
 ): Sdk {
   return {
-    ...{ name, micros },
+    name,
+    micros,
     said: ({ env, prompt, stream, headers = {} }) =>
       create(env)
         .chat.completions.create({ model, stream, messages: messagesOf(prompt) }, { headers })
@@ -61,7 +62,8 @@ export function genAiOf(env: NodeJS.ProcessEnv, location?: string): GoogleGenAI 
 
 function geminiSdk(name: string, location?: string): Sdk {
   return {
-    ...{ name, micros: 80 },
+    name,
+    micros: 80,
     said: ({ env, prompt, stream, headers = {} }) => {
       const { models } = genAiOf(env, location);
       const asked = { model: 'gemini-2.5-flash', contents: prompt, config: { httpOptions: { headers } } };
@@ -85,7 +87,8 @@ export function claudeOf(env: NodeJS.ProcessEnv, region: string): AnthropicVerte
 
 function claudeSdk(region: string, micros: number): Sdk {
   return {
-    ...{ name: `Claude on Vertex in ${region}`, micros },
+    name: `Claude on Vertex in ${region}`,
+    micros,
     said: ({ env, prompt, stream, headers = {} }) =>
       claudeOf(env, region)
         .messages.create(
@@ -113,7 +116,8 @@ export const SDKS: readonly Sdk[] = [
   chatSdk('Azure with an Entra token', 'prod', 27, (env) => azureOf(env, true)),
   chatSdk('Azure at /openai/v1', 'prod', 27, (env) => openAiAt(`${env.AZURE_OPENAI_ENDPOINT}/openai/v1`)),
   {
-    ...{ name: 'Groq', micros: 75 },
+    name: 'Groq',
+    micros: 75,
     said: ({ env, prompt, stream, headers = {} }) =>
       new Groq({ baseURL: env.GROQ_BASE_URL, apiKey: KEY }).chat.completions
         .create({ model: 'llama-3.3-70b-versatile', stream, messages: messagesOf(prompt) }, { headers })
@@ -125,7 +129,8 @@ export const SDKS: readonly Sdk[] = [
   chatSdk('vLLM', 'openai/gpt-oss-120b', 0, (env) => openAiAt(env.VLLM_BASE_URL)),
   chatSdk('OpenAI on Ollama', 'gpt-oss-20b', 0, (env) => openAiAt(env.OLLAMA_BASE_URL)),
   {
-    ...{ name: 'Ollama', micros: 0 },
+    name: 'Ollama',
+    micros: 0,
     said: ({ env, prompt, stream, headers = {} }) => {
       const client = new Ollama({ host: env.OLLAMA_HOST ?? '', headers });
       const asked = { model: 'qwen3:8b', messages: messagesOf(prompt) };

@@ -13,14 +13,12 @@ function open(fields?: Fields) {
   };
   const nothing = (): void => undefined;
   const response = new InterruptibleResponse({
-    ...{
-      keepsAlive: true,
-      hasBegun: false,
-      isBehind: false,
-      on: nothing,
-      inform: nothing,
-      flushHead: nothing,
-    },
+    keepsAlive: true,
+    hasBegun: false,
+    isBehind: false,
+    on: nothing,
+    inform: nothing,
+    flushHead: nothing,
     begin: (status) => add(`<${status}>`),
     write: add,
     end: (data) => add(`${data}<end>`),

@@ -22,12 +22,10 @@ const ITEMS: Record<Api, (step: Step, id: string, isLast: boolean) => object[]> 
       role: 'user',
       content: [
         {
-          ...{
-            type: 'tool_result',
-            tool_use_id: id,
-            is_error: isFailure,
-            content: [{ type: 'text', text: result }],
-          },
+          type: 'tool_result',
+          tool_use_id: id,
+          is_error: isFailure,
+          content: [{ type: 'text', text: result }],
           cache_control: isLast ? { type: 'ephemeral' } : undefined,
         },
       ],

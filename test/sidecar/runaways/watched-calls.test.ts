@@ -224,7 +224,8 @@ describe('subagents', () => {
       ...(parent && { 'x-claude-code-parent-agent-id': parent }),
     }),
     Codex: (agent, parent = 'main') => ({
-      ...{ 'session-id': 'main', 'thread-id': agent ?? 'main' },
+      'session-id': 'main',
+      'thread-id': agent ?? 'main',
       ...(agent && { 'x-codex-parent-thread-id': parent }),
     }),
   };

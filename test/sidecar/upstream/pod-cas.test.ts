@@ -41,7 +41,8 @@ async function start(path: string) {
   const logged: string[] = [];
   const upstreams = new Map([['private', new URL(`https://localhost:${port}`)]]);
   const governed = await startGoverned({
-    ...{ policies: '', log: { ...SILENT, warn: (message) => void logged.push(message) } },
+    policies: '',
+    log: { ...SILENT, warn: (message) => void logged.push(message) },
     settings: { upstreams, containers: 1, podCas: `${folder.pathOf('other')}:${folder.pathOf(path)}` },
   });
   onTestFinished(() => governed.close().then(folder.remove));

@@ -26,14 +26,17 @@ async function start(options: Partial<GovernedOptions> = {}, addresses = PROVIDE
   const providerKeys = new Map(addresses.map((name) => [name, folder.pathOf(`llm/${name.split('.')[0]}`)]));
   const logged: string[] = [];
   const governed = await startGoverned({
-    ...{ policies: POLICIES, log: { ...SILENT, warn: (message) => void logged.push(message) } },
+    policies: POLICIES,
+    log: { ...SILENT, warn: (message) => void logged.push(message) },
     ...options,
     settings: { providerKeys, ...options.settings },
   });
   onTestFinished(() => governed.close().then(folder.remove));
   const body = JSON.stringify(chatBody({}));
   return {
-    ...{ governed, folder, logged },
+    governed,
+    folder,
+    logged,
     chat: (headers = BEARER) =>
       fetch(`${governed.openaiBaseUrl}/chat/completions`, { method: 'POST', headers, body }),
     accounts: () => governed.provider.meter.report().arrivals.map(({ account }) => account),

@@ -9,7 +9,10 @@ const USAGE = {
   input_tokens: 1_000,
   output_tokens: 500,
   input_token_details: {
-    ...{ text_tokens: 300, audio_tokens: 700, image_tokens: 0, cached_tokens: 300 },
+    text_tokens: 300,
+    audio_tokens: 700,
+    image_tokens: 0,
+    cached_tokens: 300,
     cached_tokens_details: { text_tokens: 100, audio_tokens: 200, image_tokens: 0 },
   },
   output_token_details: { text_tokens: 100, audio_tokens: 400 },
@@ -19,7 +22,10 @@ const USAGE = {
 export const RESPONSE_MICROS = 200 * 4 + 100 * 0.4 + 100 * 16 + 500 * 32 + 200 * 0.4 + 400 * 64;
 
 const TRANSCRIPTION_USAGE = {
-  ...{ type: 'tokens', total_tokens: 60, input_tokens: 50, output_tokens: 10 },
+  type: 'tokens',
+  total_tokens: 60,
+  input_tokens: 50,
+  output_tokens: 10,
   input_token_details: { text_tokens: 0, audio_tokens: 50 },
 };
 

@@ -110,7 +110,8 @@ describe('a tool call in a realtime response', () => {
     expect((await agent.last()).response).toMatchObject({ id: 'resp_2', status: 'completed' });
     expect(agent.texts.join()).not.toContain('delete_file');
     expect(JSON.parse(world.sockets.received[1] ?? '').item).toMatchObject({
-      ...{ type: 'function_call_output', call_id: 'call_delete_file' },
+      type: 'function_call_output',
+      call_id: 'call_delete_file',
       output: expect.stringContaining('TOOL_RESTRICTED'),
     });
   });

@@ -35,7 +35,10 @@ describe('a response.create', () => {
     const billed = world.provider.meter.total();
     const [row] = world.sidecar.usage();
     expect(row).toMatchObject({
-      ...{ upstream: 'openai', subject: 'gpt-5-mini', admitted: 3, outputTokens: 96 },
+      upstream: 'openai',
+      subject: 'gpt-5-mini',
+      admitted: 3,
+      outputTokens: 96,
       inputTokens: billed.inputTokens + billed.cacheReadTokens,
     });
     // The sidecar rounds each call up, the mock only the sum.
@@ -91,7 +94,9 @@ describe('a response.create', () => {
     const { id } = (await agent.ask()).response;
     await agent.ask({ ...CREATE, previous_response_id: id, input: [{ role: 'user', content: 'on' }] });
     expect(JSON.parse(world.sockets.received[1] ?? '')).toEqual({
-      ...{ ...CREATE, previous_response_id: id, max_output_tokens: 900 },
+      ...CREATE,
+      previous_response_id: id,
+      max_output_tokens: 900,
       input: [{ role: 'user', content: 'on' }],
     });
     expect(world.provider.meter.total().outputTokens).toBe(1_000);
@@ -172,7 +177,9 @@ describe('a denial', () => {
     await agent.ask();
     const denied = await agent.ask({ ...CREATE, stream_id: 'a' });
     expect(denied).toMatchObject({
-      ...{ type: 'error', status: 429, stream_id: 'a' },
+      type: 'error',
+      status: 429,
+      stream_id: 'a',
       error: { code: 'rate_limit_exceeded', flyball: { class: 'THROTTLED' }, headers: denied.headers },
     });
     expect(Number(denied.headers['retry-after'])).toBeGreaterThan(0);

@@ -78,7 +78,9 @@ it('pods without a sidecar, labels that opt out and webhooks of others are left 
   });
   const other = { metadata: { name: 'mesh' }, webhooks: [{ name: 'mesh.example.com', clientConfig: {} }] };
   const plan = planRemoval({
-    ...{ ...EMPTY, pods: [barePod()], webhookConfigurations: [other, webhooksOf('flyball')] },
+    ...EMPTY,
+    pods: [barePod()],
+    webhookConfigurations: [other, webhooksOf('flyball')],
     namespaces: [labelled('agents', 'enabled'), labelled('shop', 'disabled')],
   });
   expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });

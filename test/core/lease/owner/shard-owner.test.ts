@@ -19,7 +19,8 @@ it('lets a new owner begin with nothing, and refill only once earlier grants are
 it('holds a call for any wait whose client loses what is denied, and others for as long as the limit says', () => {
   const slow = createRule({
     shape: { capacity: 1, limit: 1, windowMs: 10_000 },
-    ...{ maxWaitMs: 2_000, maxEndWaitMs: 60_000 },
+    maxWaitMs: 2_000,
+    maxEndWaitMs: 60_000,
   });
   const world = new OneSidecar([slow]);
   world.ask(slow, { Requests: 1 });

@@ -56,7 +56,11 @@ function pass(ms: number, silent: readonly string[] = []): number {
 
 function ask(name: string, rule: LimitRule, calls = 1): number[] {
   const wanted: Wanted = {
-    ...{ rules: [rule.id], call: createCall(), metering: 'complete', maxHoldMs: 0, callerHash: 1 },
+    rules: [rule.id],
+    call: createCall(),
+    metering: 'complete',
+    maxHoldMs: 0,
+    callerHash: 1,
     cost: Array.from(costOf({ Concurrency: 1 })),
   };
   return Array.from({ length: calls }, () => (sidecars.get(name) as ReserveClient).reserve(wanted, nowMs));

@@ -5,8 +5,12 @@ import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reser
 import { createCall } from '../../sample-rules.ts';
 
 const WANTED: Wanted = {
-  ...{ rules: ['r'], call: createCall(), cost: createRequestCost(), metering: 'complete' },
-  ...{ maxHoldMs: 0, callerHash: 1 },
+  rules: ['r'],
+  call: createCall(),
+  cost: createRequestCost(),
+  metering: 'complete',
+  maxHoldMs: 0,
+  callerHash: 1,
 };
 
 it('sends in several reports at once what is too much for one', () => {

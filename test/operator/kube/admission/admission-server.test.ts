@@ -19,7 +19,9 @@ beforeEach(async () => {
   const authority = await createAuthority(3_600_000, Date.now());
   server = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: 3_600_000 }, Date.now()),
-    ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, telemetry) },
+    clock,
+    log: SILENT,
+    metrics: createInstruments(OPERATOR_METRICS, telemetry),
     handlers: {
       '/pods': async ({ name }) => ({ warnings: [`it is called ${name}`] }),
       '/uninstall': async () => ({}),

@@ -23,11 +23,16 @@ beforeEach(() => {
   admission = new PodAdmission({
     settings: injectionSettings(),
     bundles: new TrustBundles({
-      ...{ client: api, log: SILENT, owner: {}, trusted: () => 'pem' },
+      client: api,
+      log: SILENT,
+      owner: {},
+      trusted: () => 'pem',
       namespaces: () => [],
     }),
     events: new Events(api, clock, SILENT),
-    ...{ clock, log: SILENT, metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)) },
+    clock,
+    log: SILENT,
+    metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)),
     labelsOf: async () => PLACE.namespaceLabels,
   });
 });

@@ -38,7 +38,11 @@ const admit = (request: Partial<AdmissionRequest>, store: Pick<Deletions, 'note'
     exists: (id) => id === ID,
     secrets: () => ['new', 'old'],
   }).admit({
-    ...{ uid: '1', operation: 'UPDATE', userInfo: { username: 'bob' }, object: policy(1), oldObject: null },
+    uid: '1',
+    operation: 'UPDATE',
+    userInfo: { username: 'bob' },
+    object: policy(1),
+    oldObject: null,
     ...request,
   });
 

@@ -25,7 +25,10 @@ async function countUninstalled({ hasHook = true, isOfHook = true, dryRun = fals
   const answer = await admitUninstall(
     { uid: 'u', operation: 'DELETE', userInfo: {}, object: {}, oldObject, dryRun },
     {
-      ...{ client: api, policies: { resources }, clock: createFakeClock(), log: SILENT },
+      client: api,
+      policies: { resources },
+      clock: createFakeClock(),
+      log: SILENT,
       settings: { namespace: 'governance', service: 'limits' },
     },
   );

@@ -24,7 +24,11 @@ function watch(
   changed?: () => void,
 ): ResourceWatcher<unknown> {
   const watcher = new ResourceWatcher({
-    ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace },
+    client: api,
+    log: SILENT,
+    path: PODS,
+    toItem: versionOf,
+    pace,
     ...(changed && { changed }),
   });
   onTestFinished(() => watcher.stop());
@@ -55,7 +59,11 @@ describe('a resource watcher', () => {
           if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
         };
         const watcher = new ResourceWatcher({
-          ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace: HASTE },
+          client: api,
+          log: SILENT,
+          path: PODS,
+          toItem: versionOf,
+          pace: HASTE,
         });
         for (const place of places) {
           if (place < 0) api.delete(podAt(-place));

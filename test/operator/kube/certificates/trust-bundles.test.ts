@@ -17,7 +17,10 @@ describe('the certificates that sidecars of a namespace trust', () => {
     api = new FakeApi();
     trusted = 'old';
     bundles = new TrustBundles({
-      ...{ client: api, log: SILENT, owner: {}, trusted: () => trusted },
+      client: api,
+      log: SILENT,
+      owner: {},
+      trusted: () => trusted,
       namespaces: () => ['a', 'b', 'c', 'c'],
     });
   });

@@ -251,7 +251,8 @@ describe('a link', () => {
     expect(await see(await makeLink())).toMatchObject({ reads: ANN.reads, acts: new Set() });
     expect(await see(await makeLink({ namespaces: ['a'], mayAct: true, holder: 'bob' }))).toEqual({
       name: expect.stringMatching(/^bob \(link \w{6} of ann\)$/),
-      ...{ reads: new Set(['a']), acts: new Set(['a']) },
+      reads: new Set(['a']),
+      acts: new Set(['a']),
     });
   });
 

@@ -5,7 +5,10 @@ import { Problem } from '../../../../runtime/problem.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const sidecar = (name: string, podUid = '') => ({
-  ...{ instance: `run-of-${name}`, namespace: 'agents', name, podUid },
+  instance: `run-of-${name}`,
+  namespace: 'agents',
+  name,
+  podUid,
 });
 const podAt = (name: string): string => `/api/v1/namespaces/agents/pods/${name}`;
 

@@ -46,12 +46,10 @@ function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: st
     },
   ]);
   const view = {
-    ...{
-      policies: [],
-      ownerless: new Set<number>(),
-      revisionOf: () => 7,
-      namespaceLabels: new Map(namespaces),
-    },
+    policies: [],
+    ownerless: new Set<number>(),
+    revisionOf: () => 7,
+    namespaceLabels: new Map(namespaces),
     pods: byNamespace(pods.map((each) => ({ ...readAgentPod(each), enforced: 7 }))),
   };
   const { status, message } = conditionOf(toPolicyStatus(policy, view, 0), 'Enforced');

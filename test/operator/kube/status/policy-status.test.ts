@@ -11,8 +11,16 @@ import { allow, INVALID, readPolicy } from '../sample-policies.ts';
 
 /** Its sidecar enforces revision 7. */
 const pod = (name: string, changes: Partial<RunningPod> = {}): RunningPod => ({
-  ...{ namespace: 'agents', name, uid: name, labels: { app: 'coder' }, isInjected: true, isRunning: true },
-  ...{ ungoverned: undefined, hasEnded: false, enforced: 7, ...changes },
+  namespace: 'agents',
+  name,
+  uid: name,
+  labels: { app: 'coder' },
+  isInjected: true,
+  isRunning: true,
+  ungoverned: undefined,
+  hasEnded: false,
+  enforced: 7,
+  ...changes,
 });
 
 /** A cluster in which every policy is active since revision 7. */

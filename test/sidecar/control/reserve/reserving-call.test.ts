@@ -42,7 +42,10 @@ it('reserves again at an owner whose grant has waited for that of another one', 
   new ReservingCall({
     clock,
     request: {
-      ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
+      call: createCall(),
+      cost: costOf({ Requests: 1 }),
+      metering: 'complete',
+      maxHoldMs: 30_000,
       callerHash: () => 1,
     },
     parts: [quick, slow].map(({ shardClient }) => ({ shardClient, rules: [rule] })),
@@ -66,7 +69,10 @@ it('reports to the owner that a denied call of its client is lost', () => {
   new ReservingCall({
     clock: createFakeClock(),
     request: {
-      ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
+      call: createCall(),
+      cost: costOf({ Requests: 1 }),
+      metering: 'complete',
+      maxHoldMs: 30_000,
       isHeldFirst: true,
       callerHash: () => 1,
     },

@@ -27,10 +27,16 @@ export async function startWatch(url: string, folder: string, ownPort: number): 
   );
   const record = await TrafficRecord.open(join(folder, String(process.pid)), clock, SILENT);
   const watch = new PastWatch({
-    ...{ folder: '/proc/net', own: new OwnConnections(clock), ownPort, record, clock, log: SILENT },
+    folder: '/proc/net',
+    own: new OwnConnections(clock),
+    ownPort,
+    record,
+    clock,
+    log: SILENT,
     routes: toPodRoutes([...upstreams.values()], PROVIDERS, undefined),
     metrics: createMetrics(createTelemetry(clock)),
-    ...{ callers: () => ({ hasCalled: false, excused: [] }), report: () => undefined },
+    callers: () => ({ hasCalled: false, excused: [] }),
+    report: () => undefined,
   });
   await watch.scan();
   return async () => {

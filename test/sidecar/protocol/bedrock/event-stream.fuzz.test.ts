@@ -169,16 +169,12 @@ it("a frame of the sidecar is read by AWS's codec, and headers of every type are
         expect([headers[':event-type']?.value, Buffer.from(body).toString()]).toEqual([type, json]);
         const frame = CODEC.encode({
           headers: {
-            ...{
-              a: { type: 'boolean', value: true },
-              b: { type: 'byte', value: 1 },
-              c: { type: 'short', value: 1 },
-            },
-            ...{
-              d: { type: 'integer', value: 1 },
-              e: { type: 'binary', value },
-              f: { type: 'timestamp', value: new Date(0) },
-            },
+            a: { type: 'boolean', value: true },
+            b: { type: 'byte', value: 1 },
+            c: { type: 'short', value: 1 },
+            d: { type: 'integer', value: 1 },
+            e: { type: 'binary', value },
+            f: { type: 'timestamp', value: new Date(0) },
             ...headers,
           },
           body: new Uint8Array(),

@@ -31,7 +31,8 @@ const OF_STS = `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityRes
 /** The variables that EKS gives to a container. */
 const WAYS: Record<string, (url: string, file: string) => NodeJS.ProcessEnv> = {
   IRSA: (url, file) => ({
-    ...{ AWS_ROLE_ARN: 'arn:aws:iam::123456789012:role/agent', AWS_WEB_IDENTITY_TOKEN_FILE: file },
+    AWS_ROLE_ARN: 'arn:aws:iam::123456789012:role/agent',
+    AWS_WEB_IDENTITY_TOKEN_FILE: file,
     AWS_ENDPOINT_URL_STS: url,
   }),
   'Pod Identity': (url, file) => ({

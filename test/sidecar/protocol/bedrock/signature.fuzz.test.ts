@@ -47,7 +47,10 @@ it('every signature is that of the library, and can be read again', () =>
       const covered = toLists(headers.map(([name, value]) => [name.toLowerCase(), value.trim()]));
       delete covered.unsigned;
       const library = new SignatureV4({
-        ...{ credentials: keys, region, service: 'bedrock', applyChecksum: false },
+        credentials: keys,
+        region,
+        service: 'bedrock',
+        applyChecksum: false,
         sha256: sha256 as never,
       });
       const joined = Object.entries(covered).map(([name, values]) => [name, values.join()]);

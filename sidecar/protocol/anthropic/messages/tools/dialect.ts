@@ -15,5 +15,11 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new MessageReader(providerCalls),
   createRewriter: (answerId) => new MessageRewriter(answerId),
   wantsJson: (request) => isMap(mapOf(request.get('output_config')).format ?? request.get('output_format')),
-  ...{ toResult, toStored, signatureOf, restore, resume, askAgain, filterOffers },
+  toResult,
+  toStored,
+  signatureOf,
+  restore,
+  resume,
+  askAgain,
+  filterOffers,
 };

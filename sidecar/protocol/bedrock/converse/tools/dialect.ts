@@ -16,5 +16,10 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new ConverseReader(providerCalls),
   createRewriter: () => new ConverseRewriter(),
   wantsJson: (request) => isMap(mapOf(request.get('outputConfig')).textFormat),
-  ...{ toResult, toStored, signatureOf, restore, askAgain, filterOffers },
+  toResult,
+  toStored,
+  signatureOf,
+  restore,
+  askAgain,
+  filterOffers,
 };

@@ -20,5 +20,9 @@ export const tools: ToolDialect = {
   wantsJson: (request) =>
     fieldOf(mapOf(request.get(nameIn(request, 'generationConfig'))), 'responseMimeType') ===
     'application/json',
-  ...{ toResult, toStored, restore, askAgain, filterOffers },
+  toResult,
+  toStored,
+  restore,
+  askAgain,
+  filterOffers,
 };

@@ -25,5 +25,7 @@ export const tools: ToolDialect = {
   toStored: (call) => ({ ...call, function: { ...mapOf(call.function), arguments: {} } }),
   signatureOf: () => '',
   wantsJson: (request) => Boolean(request.get('format')),
-  ...{ restore, askAgain, filterOffers },
+  restore,
+  askAgain,
+  filterOffers,
 };

@@ -17,5 +17,9 @@ export const tools: ToolDialect = {
   createRewriter: (answerId, callsBefore) => new ChatRewriter(answerId, callsBefore),
   signatureOf: () => '',
   wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),
-  ...{ toResult, toStored, restore, askAgain, filterOffers },
+  toResult,
+  toStored,
+  restore,
+  askAgain,
+  filterOffers,
 };

@@ -18,5 +18,11 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new ResponseReader(providerCalls),
   createRewriter: (answerId) => new ResponseRewriter(answerId),
   wantsJson: (request) => textOf(mapOf(mapOf(request.get('text')).format).type).startsWith('json'),
-  ...{ toResult, toStored, signatureOf, restore, resume, askAgain, filterOffers },
+  toResult,
+  toStored,
+  signatureOf,
+  restore,
+  resume,
+  askAgain,
+  filterOffers,
 };

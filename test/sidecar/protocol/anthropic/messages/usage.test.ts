@@ -26,8 +26,13 @@ describe.each([
   [
     'anthropic-text.sse',
     {
-      ...{ inputTokens: 25, cacheReadTokens: 2_048, cacheWriteTokens: 512, outputTokens: 15 },
-      ...{ hourCacheWriteTokens: 0, id: 'msg_01Xv7b', model: 'claude-sonnet-5' },
+      inputTokens: 25,
+      cacheReadTokens: 2_048,
+      cacheWriteTokens: 512,
+      outputTokens: 15,
+      hourCacheWriteTokens: 0,
+      id: 'msg_01Xv7b',
+      model: 'claude-sonnet-5',
     },
     'A governor «holds» the \\"usage\\": { down.end_turn',
   ],

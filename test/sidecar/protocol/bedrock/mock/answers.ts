@@ -37,13 +37,12 @@ export function chunkOf(event: object): Buffer {
 /** The chunks of invoke-with-response-stream. The last one has Bedrock's own counts. */
 function chunksOf(events: readonly object[], tokens: Tokens): Buffer[] {
   const metrics = {
-    ...{
-      inputTokenCount: tokens.input,
-      outputTokenCount: tokens.output,
-      invocationLatency: 9,
-      firstByteLatency: 3,
-    },
-    ...{ cacheReadInputTokenCount: tokens.cacheRead, cacheWriteInputTokenCount: tokens.cacheWrite },
+    inputTokenCount: tokens.input,
+    outputTokenCount: tokens.output,
+    invocationLatency: 9,
+    firstByteLatency: 3,
+    cacheReadInputTokenCount: tokens.cacheRead,
+    cacheWriteInputTokenCount: tokens.cacheWrite,
   };
   return events.map((event, at) =>
     chunkOf(at < events.length - 1 ? event : { ...event, 'amazon-bedrock-invocationMetrics': metrics }),
@@ -70,8 +69,11 @@ function converseBlock(part: Part): { block: object; start?: object; deltas: obj
 export function converseAnswer(parts: readonly Part[], tokens: Tokens, isNova = false): Answer {
   const { input, output, cacheRead, cacheWrite } = tokens;
   const usage = {
-    ...{ inputTokens: input, outputTokens: output, totalTokens: input + output + cacheRead + cacheWrite },
-    ...{ cacheReadInputTokens: cacheRead, cacheWriteInputTokens: cacheWrite },
+    inputTokens: input,
+    outputTokens: output,
+    totalTokens: input + output + cacheRead + cacheWrite,
+    cacheReadInputTokens: cacheRead,
+    cacheWriteInputTokens: cacheWrite,
   };
   const [blocks, stopReason, metrics] = [parts.map(converseBlock), stopOf(parts), { latencyMs: 9 }];
   const events: Record<string, object>[] = [
@@ -121,8 +123,10 @@ function anthropicBlock(part: Part): { block: object; start: object; deltas: obj
 
 export function anthropicAnswer(parts: readonly Part[], tokens: Tokens): Answer {
   const usage = {
-    ...{ input_tokens: tokens.input, output_tokens: tokens.output },
-    ...{ cache_read_input_tokens: tokens.cacheRead, cache_creation_input_tokens: tokens.cacheWrite },
+    input_tokens: tokens.input,
+    output_tokens: tokens.output,
+    cache_read_input_tokens: tokens.cacheRead,
+    cache_creation_input_tokens: tokens.cacheWrite,
   };
   const message = {
     id: 'msg_bdrk_1',
@@ -149,13 +153,16 @@ export function anthropicAnswer(parts: readonly Part[], tokens: Tokens): Answer 
 export function chatAnswer(parts: readonly Part[], tokens: Tokens): Answer {
   const calls = parts.filter((part) => 'tool' in part);
   const tool_calls = calls.map(({ id, tool, input }, index) => ({
-    ...{ index, id, type: 'function' },
+    index,
+    id,
+    type: 'function',
     function: { name: tool, arguments: JSON.stringify(input) },
   }));
   const message = { role: 'assistant', content: textOf(parts), ...(calls.length > 0 && { tool_calls }) };
   const finish_reason = calls.length > 0 ? 'tool_calls' : 'stop';
   const usage = {
-    ...{ prompt_tokens: tokens.input + tokens.cacheRead, completion_tokens: tokens.output },
+    prompt_tokens: tokens.input + tokens.cacheRead,
+    completion_tokens: tokens.output,
     prompt_tokens_details: { cached_tokens: tokens.cacheRead },
   };
   const events = [

@@ -66,7 +66,10 @@ export async function startBedrock(): Promise<MockBedrock> {
   const mock: MockBedrock = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     serve,
-    ...{ calls: [], script: [], stallAtBytes: undefined, rejected: 0 },
+    calls: [],
+    script: [],
+    stallAtBytes: undefined,
+    rejected: 0,
     get openStreams() {
       return stalled.size;
     },
