@@ -9,9 +9,9 @@ import { parseApprovals } from '../core/approval/parse-approval.ts';
 import { parseJsonText } from '../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../core/common/plain-value.ts';
 import {
-  type BudgetAct,
+  type BudgetAction,
   type BudgetResult,
-  parseBudgetAct,
+  parseBudgetAction,
   parseBudgetRecord,
   parseBudgetResult,
 } from '../core/extra/budget-act.ts';
@@ -21,7 +21,7 @@ import { type HistoryRecord, parseWriteOff } from '../core/extra/write-off.ts';
 import { AMOUNTS } from '../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../core/history/usage-history.ts';
-import { parseAct, parseActs, type StopAct, toActData } from '../core/stop/stop-act.ts';
+import { parseAction, parseActions, type StopAction, toActionData } from '../core/stop/stop-act.ts';
 import type { PrivateRoutes } from '../runtime/health-server.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -29,13 +29,13 @@ import { Problem } from '../runtime/problem.ts';
 /** Checks no rights; whoever serves it does. A method rejects if its store is unavailable. Lists have the oldest first. */
 export interface Admin {
   /** The stops that have not been lifted; some may have expired. At a sidecar, only those that need its `resume`. */
-  stops(): Promise<readonly StopAct[]>;
+  stops(): Promise<readonly StopAction[]>;
   /** Every stop and resume. */
-  stopHistory(): Promise<readonly StopAct[]>;
+  stopHistory(): Promise<readonly StopAction[]>;
   /** Applies and stores a stop or a resume. */
-  stop(act: StopAct): Promise<StopResult>;
+  stop(action: StopAction): Promise<StopResult>;
   /** Lifts a stop at one sidecar, where a line in the stop file is not enough. It stores nothing. */
-  resume(act: StopAct): Promise<StopResult>;
+  resume(action: StopAction): Promise<StopResult>;
   /** The approval requests that can still be answered. */
   approvals(): Promise<readonly Approval[]>;
   /** Every answered request. */
@@ -46,7 +46,7 @@ export interface Admin {
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly folder?: string }>;
   /** Every change that was applied, and every write-off. */
   budgetHistory(): Promise<readonly HistoryRecord[]>;
-  changeBudget(act: BudgetAct): Promise<BudgetResult>;
+  changeBudget(action: BudgetAction): Promise<BudgetResult>;
   /** Unordered rows of the usage history. */
   usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
 }
@@ -80,11 +80,15 @@ type Route<Input, Output> = {
 };
 
 export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, OutputOf<Action>> } = {
-  stops: { ...getList('/v1/stops', 'stops'), toBody: (acts) => acts.map(toActData), parseBody: parseActs },
+  stops: {
+    ...getList('/v1/stops', 'stops'),
+    toBody: (actions) => actions.map(toActionData),
+    parseBody: parseActions,
+  },
   stopHistory: {
     ...getList('/v1/stops/history', 'stops'),
-    toBody: (acts) => acts.map(toActData),
-    parseBody: parseActs,
+    toBody: (actions) => actions.map(toActionData),
+    parseBody: parseActions,
   },
   stop: postStop('/v1/stop'),
   resume: postStop('/v1/resume'),
@@ -131,7 +135,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
       listOf(body).flatMap<HistoryRecord>((data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? []),
   },
   changeBudget: {
-    ...jsonInQuery('/v1/budget', 'act', parseBudgetAct),
+    ...jsonInQuery('/v1/budget', 'act', parseBudgetAction),
     method: 'POST',
     topic: 'budgets',
     parseBody: (body) =>
@@ -210,9 +214,9 @@ function jsonInQuery<Input>(
   };
 }
 
-function postStop(path: string): Route<StopAct, StopResult> {
+function postStop(path: string): Route<StopAction, StopResult> {
   return {
-    ...jsonInQuery(path, 'act', parseAct, toActData),
+    ...jsonInQuery(path, 'act', parseAction, toActionData),
     method: 'POST',
     topic: 'stops',
     parseBody: (body) => {

@@ -13,7 +13,7 @@ import {
   withoutEnded,
 } from '../core/approval/approval-list.ts';
 import { describeBudget, toExtraAmount } from '../core/approval/budget-question.ts';
-import { type BudgetAct, type BudgetResult, isDone } from '../core/extra/budget-act.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../core/extra/budget-act.ts';
 import { namespaceOfRule } from '../core/policy/plan.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { digestOf } from '../wire/digest.ts';
@@ -29,7 +29,7 @@ export interface ApprovalService {
 /** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
 export interface ApprovalStore {
   /** Runs `step`, possibly several times, and resolves once the resulting list and its answer are stored. */
-  update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
+  update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
   /** The cached list, which may be slightly out of date. */
   recent(name: string): ApprovalList;
   all(): Promise<ReadonlyMap<string, ApprovalList>>;
@@ -38,10 +38,10 @@ export interface ApprovalStore {
 }
 
 export type KeeperParts = {
-  readonly books: ApprovalStore;
+  readonly store: ApprovalStore;
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Adds the amount of an approval to its budget. */
-  readonly budgets: { act(act: BudgetAct): BudgetResult | Promise<BudgetResult> };
+  readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
   /** Called for each answer once it is stored. */
   answered(approval: Approval): void;
 };
@@ -65,7 +65,7 @@ export class ApprovalKeeper implements ApprovalService {
   }
 
   async consult(received: Question, claim: string): Promise<ApprovalVerdict> {
-    const { books } = this.#parts;
+    const { store } = this.#parts;
     const { budget } = received;
     // Describe the budget from its own name. The sidecar's description is unverified.
     const question = budget === undefined ? received : { ...received, ...describeBudget(budget) };
@@ -77,30 +77,30 @@ export class ApprovalKeeper implements ApprovalService {
       subject: subjectOf(question),
       id: randomBytes(5).toString('hex'),
     };
-    const step = (book: ApprovalList): ApprovalStep<ApprovalVerdict> =>
-      consult(book, consultation, this.#wallMs);
-    const recent = books.recent(name);
-    const { book, result } = step(recent);
-    return book === recent && result.kind === 'open' ? result : books.update(name, step);
+    const step = (list: ApprovalList): ApprovalStep<ApprovalVerdict> =>
+      consult(list, consultation, this.#wallMs);
+    const recent = store.recent(name);
+    const { list, result } = step(recent);
+    return list === recent && result.kind === 'open' ? result : store.update(name, step);
   }
 
   giveBack(namespace: string, claim: string): Promise<void> {
-    return this.#parts.books.update(namespace, (book) => ({
-      book: giveBack(book, claim),
+    return this.#parts.store.update(namespace, (list) => ({
+      list: giveBack(list, claim),
       result: undefined,
     }));
   }
 
   /** Records a person's answer. With `isOnlyFirst`, an earlier answer is not replaced. */
   async answer(given: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
-    const { books, budgets, answered } = this.#parts;
-    const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === given.id)) ?? [];
+    const { store, budgets, answered } = this.#parts;
+    const [name] = [...(await store.all())].find(([, list]) => list.some(({ id }) => id === given.id)) ?? [];
     if (name === undefined) return { outcome: 'unknown' };
-    const result = await books.update(name, (book): ApprovalStep<AnswerOutcome> => {
-      const approval = book.find(({ id, state }) => id === given.id && state !== 'open');
+    const result = await store.update(name, (list): ApprovalStep<AnswerOutcome> => {
+      const approval = list.find(({ id, state }) => id === given.id && state !== 'open');
       return isOnlyFirst && approval
-        ? { book, result: { outcome: 'unchanged', approval } }
-        : answer(book, given, this.#wallMs);
+        ? { list, result: { outcome: 'unchanged', approval } }
+        : answer(list, given, this.#wallMs);
     });
     if (result.outcome !== 'done') return result;
     answered(result.approval);
@@ -118,14 +118,14 @@ export class ApprovalKeeper implements ApprovalService {
 
   /** The requests that can still be answered, the oldest first. */
   async list(): Promise<Approval[]> {
-    return [...(await this.#parts.books.all()).values()]
-      .flatMap((book) => withoutEnded(book, this.#wallMs))
+    return [...(await this.#parts.store.all()).values()]
+      .flatMap((list) => withoutEnded(list, this.#wallMs))
       .filter(({ state }) => state !== 'used')
       .sort((a, b) => a.askedMs - b.askedMs);
   }
 
   history(): Promise<readonly Approval[]> {
-    return this.#parts.books.history();
+    return this.#parts.store.history();
   }
 
   get #wallMs(): number {

@@ -28,11 +28,11 @@ export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Ad
   ]);
   return {
     ...(Object.fromEntries(methods) as Admin), // Each action has a method, with the types of its route.
-    changeBudget: async (act) => {
-      const fetched = await sendAction(control, 'changeBudget', act);
+    changeBudget: async (change) => {
+      const fetched = await sendAction(control, 'changeBudget', change);
       // The replica may have stored the change before it failed.
       if (fetched.kind === 'unavailable' || hasFailed(fetched)) return { outcome: 'pending' };
-      return parse('changeBudget', act, fetched);
+      return parse('changeBudget', change, fetched);
     },
     usage: async (query) => {
       const fetched = await fetchUsage(control, query, usageTimeoutMs);

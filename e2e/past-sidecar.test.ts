@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Diagnosis } from '../cli/doctor/checks.ts';
-import { PAST_CHECKS } from '../cli/doctor/past-checks.ts';
+import { BYPASS_CHECKS } from '../cli/doctor/past-checks.ts';
 import { Installation } from './installation.ts';
 
 /** On a busy machine scans are up to a minute apart. */
@@ -47,7 +47,7 @@ async function examine(): Promise<readonly string[]> {
   ]);
   return (printed.match(/^.+$/gm) ?? [])
     .map((line) => JSON.parse(line) as Diagnosis)
-    .filter(({ check }) => PAST_CHECKS.some(({ name }) => name === check))
+    .filter(({ check }) => BYPASS_CHECKS.some(({ name }) => name === check))
     .map(({ check, where }) => `${check} ${where}`)
     .toSorted();
 }

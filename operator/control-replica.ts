@@ -203,9 +203,9 @@ export class ControlReplica implements ClaimUser {
     return reply;
   }
 
-  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void {
+  won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void {
     if (claim === 'publisher') this.policyFlow.publisher.won(epoch);
-    else this.#shards.won(claim, epoch, spreads);
+    else this.#shards.won(claim, epoch, supportsShares);
   }
 
   async release(claim: ReplicaClaim): Promise<void> {

@@ -2,7 +2,7 @@
 
 import type { ReplicaMember } from './membership/cluster-layout.ts';
 import type { SourceState } from './registry/publisher.ts';
-import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
+import { type ReplicaState, savedShards, storeSilentMs } from './replica-state.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
@@ -40,7 +40,7 @@ export type ControlView = {
 
 export function toControlView(state: ReplicaState): ControlView {
   const { replica, registry, store, source, cluster, sidecars, missing } = state;
-  const shards = keptShards(state);
+  const shards = savedShards(state);
   const policies = registry?.kind === 'current' ? registry.policies : undefined;
   return {
     replica,

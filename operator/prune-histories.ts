@@ -2,7 +2,7 @@
 // webhook that approves automatically adds a record for every call.
 
 import { ANSWERS } from './approvals/stored-books.ts';
-import { ACTS_PREFIX, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';
+import { ACTIONS_PREFIX, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';
 import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { MAX_WRITE_CHANGES, type Store } from './store/store.ts';
 
@@ -14,7 +14,7 @@ export const PRUNE_MS = 600_000;
 
 /** Deletes all but the newest. Rejects with the Problems of the store. */
 export async function pruneHistories(store: Store): Promise<void> {
-  for (const prefix of [ANSWERS, ACTS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
+  for (const prefix of [ANSWERS, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);
     const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
     while (old.length > 0) {

@@ -32,15 +32,15 @@ export function createReplicaAdmin(
   return {
     stops: () => stops.stops(),
     stopHistory: () => stops.history(),
-    stop: async (act) => {
-      const outcome = await stops.act(act);
+    stop: async (action) => {
+      const outcome = await stops.act(action);
       if (outcome === 'done')
         log.warn('stops have changed', {
-          command: act.kind,
-          name: act.by,
-          value: JSON.stringify(act.target),
+          command: action.kind,
+          name: action.by,
+          value: JSON.stringify(action.target),
         });
-      return stops.isUnsaved(act) ? { outcome, unsaved: true } : { outcome };
+      return stops.isUnsaved(action) ? { outcome, unsaved: true } : { outcome };
     },
     approvals: () => keeper.list(),
     approvalHistory: () => keeper.history(),
@@ -54,7 +54,7 @@ export function createReplicaAdmin(
       return findBudgets(ids, () => saved, search);
     },
     budgetHistory: () => budgets.history(),
-    changeBudget: (act) => budgets.act(act),
+    changeBudget: (action) => budgets.act(action),
     usage: (query) => history.query(query),
   };
 }

@@ -22,7 +22,7 @@ export type ReplicaState = {
   readonly registry: RegistryState | undefined;
   readonly source: SourceState;
   readonly cluster: Cluster | undefined;
-  /** Shards that the replica has won and is not known to have lost: see `keptShards`. */
+  /** Shards that the replica has won and is not known to have lost: see `savedShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
@@ -41,7 +41,7 @@ const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
 /**
  * The shards that the replica serves. It serves none after its lease has expired, even before etcd confirms the loss.
  */
-export function keptShards({ isMember, shards }: ReplicaState): ReplicaState['shards'] {
+export function savedShards({ isMember, shards }: ReplicaState): ReplicaState['shards'] {
   return isMember ? shards : new Map();
 }
 
@@ -55,7 +55,7 @@ export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefine
  */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   const { store, isMember, registry, source } = state;
-  const shards = keptShards(state);
+  const shards = savedShards(state);
   const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
     { name: 'etcd', ok: store.kind !== 'silent', detail: describeStore(state) },
@@ -116,7 +116,7 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
       set({ policies }, standings.filter((each) => each === policies).length);
   });
   metrics.shards.observe((set) => {
-    const states = [...keptShards(read()).values()];
+    const states = [...savedShards(read()).values()];
     for (const state of ['loading', 'serving', 'broken'] as const)
       set({ state }, states.filter((each) => each === state).length);
   });

@@ -3,9 +3,9 @@
 import type { Approval, Question } from '../core/approval/approval.ts';
 import type { ModelChange } from '../core/decide/cheaper-models.ts';
 import type { PolicyName, Reason } from '../core/denial/denial.ts';
-import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetDone } from '../core/extra/budget-act.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
-import type { StopAct } from '../core/stop/stop-act.ts';
+import type { StopAction } from '../core/stop/stop-act.ts';
 import type { Warning } from '../core/view/standing.ts';
 import type { Log, LogLevel } from '../runtime/log.ts';
 import type { Confirmation } from './identity/confirmation.ts';
@@ -62,9 +62,9 @@ export type SidecarEvent =
   /** A file cannot be written any more, or budgets are saved again. */
   | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel }
   /** A command has made or lifted a stop. Also at startup, for each active stop. */
-  | { readonly kind: 'stop-changed'; readonly stop: StopAct; readonly isLifted: boolean }
+  | { readonly kind: 'stop-changed'; readonly stop: StopAction; readonly isLifted: boolean }
   /** This process has applied a top-up, a reset or an undo. */
-  | { readonly kind: 'budget-changed'; readonly act: BudgetAct; readonly done: BudgetDone }
+  | { readonly kind: 'budget-changed'; readonly act: BudgetAction; readonly done: BudgetDone }
   /** Once for each runaway, and again when it is stopped. */
   | { readonly kind: 'runaway'; readonly sentences: string }
   /** Once for each approval request that a call waits for. The call's arguments are left out. */

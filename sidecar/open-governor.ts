@@ -6,7 +6,7 @@ import { planInSteps } from '../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import type { Priorities } from '../core/policy/priority.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
-import type { StopAct } from '../core/stop/stop-act.ts';
+import type { StopAction } from '../core/stop/stop-act.ts';
 import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -39,12 +39,12 @@ export async function openGovernor(
     clock,
     lifecycle,
     metrics,
-    kept,
-  }: ProcessContext & { readonly metrics: Metrics; readonly kept: PersistentUsage },
+    saved,
+  }: ProcessContext & { readonly metrics: Metrics; readonly saved: PersistentUsage },
 ) {
-  const stopsChanged = (all: readonly StopAct[]): void => stops.setActs('control', all);
+  const stopsChanged = (all: readonly StopAction[]): void => stops.setActions('control', all);
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
-  const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
+  const governor = new Governor(DECIDER_BOUNDS, clock, { ...saved, shared: control?.limits });
   lifecycle.onStop('governor', () => governor.close(), 0);
   reportAdaptations(governor, metrics, parts.log);
   const stops = new StopSources(governor.active, clock, parts, control);
@@ -59,7 +59,7 @@ export async function openGovernor(
     onEvent: parts.onEvent,
   });
   observeGovernor(metrics, governor, runaways.held);
-  const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
+  const budgets = new OwnBudgets({ ...parts, governor, kept: saved, metrics });
   const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
   const steps = createSteps({ governor, clock, runaways, parked });
@@ -92,11 +92,11 @@ export async function watchPolicies(
     readonly metrics: Metrics;
     readonly lifecycle: Lifecycle;
     readonly control: ControlPlane | undefined;
-    readonly kept: PersistentUsage;
+    readonly saved: PersistentUsage;
     readonly edits: PolicyEdits;
   },
 ): Promise<void> {
-  const { governor, metrics, lifecycle, control, kept } = targets;
+  const { governor, metrics, lifecycle, control, saved } = targets;
   const agent = agentLabels(settings);
   const reach = control === undefined ? 'process' : 'cluster';
   /** Calls are decided under the old policies until the last step. A change of files is the next revision. */
@@ -108,7 +108,7 @@ export async function watchPolicies(
       const stops = planStops(load.policies, agent, revision, reach);
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
-      kept.prepare(planned.rules, before.revision === 0);
+      saved.prepare(planned.rules, before.revision === 0);
       governor.apply({ ...planned, stops, anomaly, payerPolicies });
       targets.edits.take(load, revision);
       logPriorities(log, before.priorities, governor.active.policies.priorities);

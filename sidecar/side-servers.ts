@@ -93,13 +93,13 @@ export async function serveHealth(
   {
     proxy,
     governor,
-    kept,
+    saved,
     telemetry,
     control,
   }: {
     proxy: HttpProxy;
     governor: Governor;
-    kept: PersistentUsage;
+    saved: PersistentUsage;
     telemetry: Telemetry;
     control: ControlPlane | undefined;
   },
@@ -117,7 +117,7 @@ export async function serveHealth(
       governor.active.policies.revision > 0
         ? { name: 'policies', ok: true, detail: `Revision ${governor.active.policies.revision} is active.` }
         : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
-      ...kept.checks,
+      ...saved.checks,
       ...(control?.checks ?? []),
     ],
     scrape: () => telemetry.scrape(),

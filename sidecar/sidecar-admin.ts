@@ -28,9 +28,9 @@ export function createSidecarAdmin(
   return {
     stops: () => stops.listGuarded(),
     stopHistory: async () => stops.machineActs,
-    stop: (act) => stops.actConfirmed(act).then(() => ({ outcome: 'done' })),
-    resume: async (act) => {
-      stops.liftGuarded(act);
+    stop: (action) => stops.actConfirmed(action).then(() => ({ outcome: 'done' })),
+    resume: async (action) => {
+      stops.liftGuarded(action);
       return { outcome: 'done' };
     },
     approvals: () => keeper.list(),
@@ -38,7 +38,7 @@ export function createSidecarAdmin(
     answer: (answer, isOnlyFirst) => keeper.answer(answer, isOnlyFirst),
     findBudgets: async (search) => budgets.find(search),
     budgetHistory: async () => budgets.history(),
-    changeBudget: async (act) => budgets.act(act),
+    changeBudget: async (action) => budgets.act(action),
     usage: async (query) => history?.query(query) ?? [],
   };
 }

@@ -24,7 +24,7 @@ import { RecordStore } from './model-tools/record-store.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { openOtlp } from './otlp/open-otlp.ts';
 import type { CallObservation, OtlpContext } from './otlp/otlp-context.ts';
-import { openPastWatch } from './past/open-past-watch.ts';
+import { openBypassWatch } from './past/open-past-watch.ts';
 import { openCallRecords } from './records/call-records.ts';
 import type { LogEntry } from './records/decision-log.ts';
 import type { UsageRow } from './records/usage-totals.ts';
@@ -89,9 +89,9 @@ async function start(
 ): Promise<Sidecar> {
   const { metrics, telemetry } = createMetricsFor(clock);
   const context = { clock, lifecycle, metrics, log: parts.log };
-  const past = openPastWatch(settings, parts, context);
-  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  const governed = await openGovernor(settings, parts, { ...context, kept });
+  const bypass = openBypassWatch(settings, parts, context);
+  const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
+  const governed = await openGovernor(settings, parts, { ...context, saved });
   const { governor, control } = governed;
   const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
@@ -103,7 +103,7 @@ async function start(
     ...toRecordOptions(settings, parts),
     allowed: (call) => governed.runaways.allowed(call),
   });
-  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
+  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, saved });
   const { table, forward } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, providers } = table;
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
@@ -123,7 +123,7 @@ async function start(
   });
   const proxy = new HttpProxy({
     ...shared,
-    meter: createModelMeter(kept.estimator, prices, settings.strictCaps),
+    meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
     prices,
     upstreams,
     providers,
@@ -133,7 +133,7 @@ async function start(
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     maxBodyBytes: settings.maxBody,
     signing: settings,
-    clientSeen: past?.clientSeen,
+    clientSeen: bypass?.clientSeen,
     person: toPersonRoutes(governed, records.history, parts.confirmation),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
@@ -145,9 +145,9 @@ async function start(
   const activity = () => records.activity(proxy.openByAgent());
   control?.usage.start({ sums: records.sums, activity });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
-  const watched = { ...governed, proxy, kept, telemetry };
+  const watched = { ...governed, proxy, saved, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
-  await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
+  await bypass?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
   const { standings } = own;

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { KEY_PARTS } from '../../core/call/call.ts';
-import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
+import { ACTION_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { type BudgetSearch, type FoundBudgets, isNamed } from '../../core/extra/budget-search.ts';
 import { isWriteOff } from '../../core/extra/write-off.ts';
@@ -91,7 +91,9 @@ export function readBudgetArguments(words: readonly string[], { id, reason = '' 
   if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
   if (words.length !== FORMS[verb].split(' ').length)
     throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
-  if ([id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACT_ID.test(given)))
+  if (
+    [id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACTION_ID.test(given))
+  )
     throw new Problem('INVALID', 'an id has 1 to 64 letters, digits, and any of _ . : -');
   if (reason.length > MAX_REASON_LENGTH)
     throw new Problem(
@@ -102,7 +104,7 @@ export function readBudgetArguments(words: readonly string[], { id, reason = '' 
 }
 
 /** A random id, for a change without --id. */
-export function createActId(): string {
+export function createActionId(): string {
   return randomBytes(6).toString('hex');
 }
 
@@ -117,19 +119,19 @@ export async function runBudgetCommand(
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
   const search = { limit: wish.limit, key: Object.fromEntries(given) };
   const bucket = chooseBucket(await admin.findBudgets(search), search);
-  const { id = createActId(), reason = '' } = flags;
-  const act = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
-  const result = await admin.changeBudget(act);
-  if (flags.json) terminal.out(`${JSON.stringify({ act, result })}\n`);
+  const { id = createActionId(), reason = '' } = flags;
+  const action = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
+  const result = await admin.changeBudget(action);
+  if (flags.json) terminal.out(`${JSON.stringify({ act: action, result })}\n`);
   if (!isDone(result)) {
-    terminal.err(`${describeFailure(act, result.outcome)}\n`);
+    terminal.err(`${describeFailure(action, result.outcome)}\n`);
     return result.outcome === 'pending' ? EXIT.failed : EXIT.problems;
   }
   const undo =
-    act.kind === 'undo'
+    action.kind === 'undo'
       ? ''
       : `To take back what is unspent: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
-  if (!flags.json) terminal.out(`${describeDone(act, result)}\n${undo}`);
+  if (!flags.json) terminal.out(`${describeDone(action, result)}\n${undo}`);
   return EXIT.ok;
 }
 

@@ -1,7 +1,12 @@
 // Formats extra amounts and resets of budgets for messages.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import { type BudgetAct, type BudgetDone, type BudgetFailure, isDone } from '../../core/extra/budget-act.ts';
+import {
+  type BudgetAction,
+  type BudgetDone,
+  type BudgetFailure,
+  isDone,
+} from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { toSearchWords } from '../../core/extra/budget-search.ts';
 import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/extra/write-off.ts';
@@ -24,13 +29,13 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
 };
 
 /** Why a change had no effect, and what to do. */
-export function describeFailure({ bucket, id }: BudgetAct, failure: BudgetFailure): string {
+export function describeFailure({ bucket, id }: BudgetAction, failure: BudgetFailure): string {
   const again = failure === 'pending' ? `: repeat the command with --id ${id}` : '';
   return `${describeBucket(bucket)}: ${FAILURES[failure]}${again}`;
 }
 
 /** Two lines: what has changed, and the status of the budget. */
-export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone): string {
+export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDone): string {
   const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
     (steps) => amountOf(bucket, steps),
   );
@@ -43,8 +48,8 @@ export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone):
 }
 
 /** Like `describeDone`, in one line and with the user who made the change. */
-export function describeChange(act: BudgetAct, done: BudgetDone): string {
-  return toPrintable(`by ${act.by}: ${describeDone(act, done).replace('\n', '; ')}`, MAX_LINE);
+export function describeChange(action: BudgetAction, done: BudgetDone): string {
+  return toPrintable(`by ${action.by}: ${describeDone(action, done).replace('\n', '; ')}`, MAX_LINE);
 }
 
 /** `default/team/day --agent coder`, for a POSIX shell. */
@@ -55,10 +60,10 @@ export function describeBucket(bucket: BucketName): string {
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
 
 /** A row of the history, with the columns of HISTORY_HEAD. */
-export function toHistoryRow({ act, result }: HistoryRecord): string[] {
-  const { atMs, by, bucket, id, reason } = act;
+export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
+  const { atMs, by, bucket, id, reason } = action;
   const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
-  const what = act.kind === 'undo' ? `undo ${act.of}` : act.kind;
+  const what = action.kind === 'undo' ? `undo ${action.of}` : action.kind;
   const cells = [toTimestamp(atMs - (atMs % 1_000)), by, what, describeBucket(bucket), amount, id, reason];
   return cells.map((cell) => toPrintable(cell, MAX_LINE));
 }
@@ -72,7 +77,7 @@ export function toGiveBacks(
   wallMs: number,
   rules: readonly string[],
 ): Map<string, string> {
-  const ids = new Set(records.map(({ act }) => act.id));
+  const ids = new Set(records.map(({ act: action }) => action.id));
   const giveBacks = new Map<string, string>();
   for (const writeOff of records.filter(isWriteOff)) {
     const words = toGiveBackWords(writeOff);

@@ -4,7 +4,7 @@
 import { realpathSync } from 'node:fs';
 import { type Admin, ROUTES } from '../../admin/admin.ts';
 import { sendAction } from '../../admin/client.ts';
-import type { BudgetAct, BudgetRecord } from '../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetRecord } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import {
   type BudgetSearch,
@@ -29,7 +29,7 @@ type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly 
 /** Budgets that were found, and how to change them. `place` says where they are, for messages: `in DIR`. */
 type BudgetMatches = FoundBudgets & {
   readonly place: string;
-  change(act: BudgetAct): Promise<BudgetRecord[]>;
+  change(action: BudgetAction): Promise<BudgetRecord[]>;
 };
 
 /** `Admin` for budgets. A search on this machine also says where it found them. */
@@ -63,10 +63,10 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       last = await find(search);
       return last;
     },
-    changeBudget: async (act) =>
+    changeBudget: async (action) =>
       last === undefined
         ? { outcome: 'unknown' }
-        : ((await last.change(act))[0]?.result ?? { outcome: 'pending' }),
+        : ((await last.change(action))[0]?.result ?? { outcome: 'pending' }),
     budgetHistory: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
   };
 }
@@ -77,18 +77,18 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
  */
 export async function actOnFolder(
   folder: string,
-  acts: readonly BudgetAct[],
+  actions: readonly BudgetAction[],
   terminal: Terminal,
 ): Promise<BudgetRecord[]> {
   const running = await findRunning(terminal, { limit: '', key: {} }, folder);
-  const isEnforced = ({ bucket }: BudgetAct): boolean =>
+  const isEnforced = ({ bucket }: BudgetAction): boolean =>
     running.some(({ rules }) => rules.includes(bucket.ruleId));
-  const confirmed = await actAt(running, acts.filter(isEnforced), terminal);
+  const confirmed = await actAt(running, actions.filter(isEnforced), terminal);
   return [
     ...confirmed,
     ...actInFile(
       folder,
-      acts.filter((act) => !isEnforced(act)),
+      actions.filter((action) => !isEnforced(action)),
       terminal,
     ),
   ];
@@ -128,18 +128,18 @@ function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): Budg
   }
   const { rules, buckets, folder, sidecar } = first;
   const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
-  return { rules, buckets, place, change: (act) => actAt(having, [act], terminal) };
+  return { rules, buckets, place, change: (action) => actAt(having, [action], terminal) };
 }
 
 /** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
 async function actAt(
   running: readonly RunningBudgets[],
-  acts: readonly BudgetAct[],
+  actions: readonly BudgetAction[],
   terminal: Terminal,
 ): Promise<BudgetRecord[]> {
   const records: BudgetRecord[] = [];
   const typed: string[] = [];
-  for (const act of acts) {
+  for (const action of actions) {
     const untried = typed.slice(-1);
     const readLine = async (question: string): Promise<string> => {
       const line = untried.pop() ?? (await terminal.readLine(question));
@@ -147,13 +147,13 @@ async function actAt(
       return line;
     };
     const sidecars = running
-      .filter(({ rules }) => rules.includes(act.bucket.ruleId))
+      .filter(({ rules }) => rules.includes(action.bucket.ruleId))
       .map(({ sidecar }) => sidecar);
     const { toPath, parseBody } = ROUTES.changeBudget;
-    const { answers, problems } = await postConfirmed(sidecars, toPath(act), { ...terminal, readLine }, 1);
+    const { answers, problems } = await postConfirmed(sidecars, toPath(action), { ...terminal, readLine }, 1);
     if (answers.length === 0)
       throw new Problem('UNAVAILABLE', `it was not confirmed: ${problems.join('; ')}`);
-    records.push({ act, result: parseBody(answers[0], act) });
+    records.push({ act: action, result: parseBody(answers[0], action) });
   }
   return records;
 }
@@ -168,12 +168,12 @@ function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Te
   return {
     ...findBudgets([...newest.values()], () => saved, search),
     place: `in ${folder}`,
-    change: async (act) => actInFile(folder, [act], terminal),
+    change: async (action) => actInFile(folder, [action], terminal),
   };
 }
 
-function actInFile(folder: string, acts: readonly BudgetAct[], { env }: Terminal): BudgetRecord[] {
-  const records = acts.length === 0 ? [] : changeSavedUse(folder, acts, Date.now());
+function actInFile(folder: string, actions: readonly BudgetAction[], { env }: Terminal): BudgetRecord[] {
+  const records = actions.length === 0 ? [] : changeSavedUse(folder, actions, Date.now());
   const done = records.filter(({ result }) => result.outcome === 'done');
   const home = userStateFolder(env);
   if (home !== undefined && done.length > 0)

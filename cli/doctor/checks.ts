@@ -5,7 +5,7 @@ import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
-import { PAST_CHECKS } from './past-checks.ts';
+import { BYPASS_CHECKS } from './past-checks.ts';
 import { POLICY_CHECKS } from './policy-checks.ts';
 import { QUOTA_CHECKS } from './quota-checks.ts';
 import { SIDECAR_CHECKS } from './sidecar-checks.ts';
@@ -18,7 +18,7 @@ export const CHECKS: readonly Check[] = [
   ...INJECTION_CHECKS,
   ...QUOTA_CHECKS,
   ...SIDECAR_CHECKS,
-  ...PAST_CHECKS,
+  ...BYPASS_CHECKS,
   ...POLICY_CHECKS,
 ];
 

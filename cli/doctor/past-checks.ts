@@ -55,7 +55,7 @@ const unused: Check = {
     ),
 };
 
-export const PAST_CHECKS: readonly Check[] = [past, mayGoPast, unused];
+export const BYPASS_CHECKS: readonly Check[] = [past, mayGoPast, unused];
 
 const BASE_URLS = standardProviders(PROVIDERS)
   .map(({ baseUrlVariables }) => baseUrlVariables[0])

@@ -23,7 +23,7 @@ import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle, PLAIN } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { findKeptDecision } from '../serve/kept-decisions.ts';
+import { findSavedDecision } from '../serve/kept-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
@@ -104,13 +104,13 @@ export const explain: Command<typeof TABLE> = {
  * not saved and no sidecar answers.
  */
 async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
-  const kept = await findKeptDecision(userStateFolder(env), id);
-  const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
-  if (isOver) return kept;
+  const saved = await findSavedDecision(userStateFolder(env), id);
+  const isOver = saved?.decision.outcome === 'deny' || saved?.settle !== undefined;
+  if (isOver) return saved;
   try {
-    return (await fetchDecision(base, id)) ?? kept;
+    return (await fetchDecision(base, id)) ?? saved;
   } catch (error) {
-    if (kept !== undefined) return kept;
+    if (saved !== undefined) return saved;
     const { code, message } = toProblem(error);
     throw new Problem(
       code,

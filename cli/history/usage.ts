@@ -11,7 +11,7 @@ import { string, url } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
-import { createActId } from '../budget/budget-actions.ts';
+import { createActionId } from '../budget/budget-actions.ts';
 import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
@@ -149,14 +149,14 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
     return false;
   }
   const given = { kind: 'reset', by: systemUser(), reason: '', atMs: Date.now() } as const;
-  const acts = chosen.map(({ ruleId, kind, key, payer }) => ({
+  const actions = chosen.map(({ ruleId, kind, key, payer }) => ({
     ...given,
-    id: createActId(),
+    id: createActionId(),
     bucket: { ruleId, kind, key, payer },
   }));
-  const records = await actOnFolder(folder, acts, terminal);
-  for (const { act, result } of records)
-    if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(act, result.outcome)}\n`);
+  const records = await actOnFolder(folder, actions, terminal);
+  for (const { act: action, result } of records)
+    if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(action, result.outcome)}\n`);
   return records.every(({ result }) => isDone(result));
 }
 

@@ -139,6 +139,6 @@ function bodyOf(fetched: ViewResponse, pod: string): unknown {
 function describe({ namespaces, mayAct }: LinkRequest, { name, untilMs }: Link): string {
   const where = namespaces?.join(', ') ?? 'every namespace that you may see';
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '');
-  const acts = mayAct ? `, and act there as "${name}",` : '';
-  return `Anyone with this link can read ${where}${acts} until ${until}.`;
+  const actions = mayAct ? `, and act there as "${name}",` : '';
+  return `Anyone with this link can read ${where}${actions} until ${until}.`;
 }

@@ -36,7 +36,7 @@ export async function chooseAgentName(
     (): NameHolder => ({ kind: 'unknown' }),
   );
   if (holder !== undefined)
-    return { kind: 'chosen', agent: from, note: describeKept(change, holder, settings) };
+    return { kind: 'chosen', agent: from, note: describeSaved(change, holder, settings) };
   try {
     if (useFolder !== undefined) recordChange(useFolder, change, 'named');
   } catch {
@@ -55,7 +55,11 @@ async function findHolder(
   return control === undefined ? findOwnHolder({ policies, ...folders }, change) : { kind: 'unknown' };
 }
 
-function describeKept({ from, to }: NameChange, holder: NameHolder, { join, state }: NamingSettings): string {
+function describeSaved(
+  { from, to }: NameChange,
+  holder: NameHolder,
+  { join, state }: NamingSettings,
+): string {
   const start = `flyball: this agent stays "${from}", because`;
   const goal = `To call it "${to}" without losing what was spent,`;
   if (holder.kind === 'unknown')

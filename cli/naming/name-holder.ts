@@ -5,7 +5,7 @@ import { getView } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
-import { activeAt, parseActs, type StopAct } from '../../core/stop/stop-act.ts';
+import { activeAt, parseActions, type StopAction } from '../../core/stop/stop-act.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import { listAgentUse } from '../../sidecar/usage-store/agent-use.ts';
 import type { HistorySource } from '../history/history-source.ts';
@@ -36,8 +36,8 @@ const A_STOP: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
 export async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<NameHolder | undefined> {
   const { policies, stopFolder, useFolder } = places;
   // A stop file that cannot be read stops nobody.
-  const acts = stopFolder === undefined ? [] : await new StopFile(stopFolder).read().catch(() => []);
-  const stops = replay(acts);
+  const actions = stopFolder === undefined ? [] : await new StopFile(stopFolder).read().catch(() => []);
+  const stops = replay(actions);
   const isOldStopped = isStopped(stops, change.from);
   const hasOwnName = useFolder !== undefined && isRecorded(useFolder, change, 'named');
   // The old name would end the script's stop.
@@ -65,9 +65,9 @@ export async function findJoinedHolder(base: URL, { from, to }: NameChange): Pro
   const isNamed = old.kind === 'answered' ? mapOf(old.body).isNamedByPolicy : undefined;
   if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
   const { sidecarHistory } = await loadHistory();
-  const [acts, history] = [parseActs(stops.body), sidecarHistory(base)];
-  if (isStopped(acts, from)) return A_STOP;
-  if (isStopped(acts, to) && (await hasCalls(history, to))) return undefined;
+  const [actions, history] = [parseActions(stops.body), sidecarHistory(base)];
+  if (isStopped(actions, from)) return A_STOP;
+  if (isStopped(actions, to) && (await hasCalls(history, to))) return undefined;
   if (isNamed) return { kind: 'rule', what: 'a policy of flyball serve' };
   return (await hasCalls(history, from)) && !(await hasCalls(history, to)) ? { kind: 'use' } : undefined;
 }
@@ -84,7 +84,7 @@ async function findPolicy(paths: readonly string[], agent: string): Promise<Name
   return policy && { kind: 'rule', what: `the policy ${policyLabel(policy)}` };
 }
 
-function isStopped(stops: readonly StopAct[], agent: string): boolean {
+function isStopped(stops: readonly StopAction[], agent: string): boolean {
   return activeAt(stops, Date.now()).some(({ target }) => stopsAgent(target, agent));
 }
 

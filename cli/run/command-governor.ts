@@ -15,7 +15,7 @@ import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { chooseAgentName } from '../naming/agent-name.ts';
 import { overriddenProviders } from '../serve/environment.ts';
-import { KeptDecisions } from '../serve/kept-decisions.ts';
+import { SavedDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
 import { logOf, podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
@@ -153,10 +153,10 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
   if (url !== undefined) return (url.protocol === 'https:' ? joinTeam : joinSidecar)(url, wish, agent);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
-  const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
+  const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
   // With a JSON summary a program reads standard error, so no notes are printed.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
-  const notes = new LimitNotes(say, kept);
+  const notes = new LimitNotes(say, saved);
   const pod = podName({ pod: settings.pod, port: 0 });
   const started = await startStandalone({
     name: `flyball run of ${agent}`,
@@ -197,7 +197,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     policies: started.policies,
     leave: async () => {
       await own.close();
-      kept.end();
+      saved.end();
       return own.usage();
     },
   };

@@ -21,7 +21,7 @@ const WRITE_MS = 500;
 const MAX_OPEN = 1_000;
 
 /** Saves the decisions of one run. Write errors are ignored. */
-export class KeptDecisions {
+export class SavedDecisions {
   readonly #folder: string | undefined;
   /** Looks up a recent decision. */
   readonly #find: (id: string) => LogEntry | undefined;
@@ -70,7 +70,7 @@ export class KeptDecisions {
 }
 
 /** Finds a decision that an earlier run saved. */
-export async function findKeptDecision(
+export async function findSavedDecision(
   folder: string | undefined,
   id: string,
 ): Promise<LogEntry | undefined> {

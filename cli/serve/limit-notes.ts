@@ -5,7 +5,7 @@ import type { LimitedCall } from '../../sidecar/events.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
-import type { KeptDecisions } from './kept-decisions.ts';
+import type { SavedDecisions } from './kept-decisions.ts';
 
 const EVERY_MS = 60_000;
 
@@ -21,7 +21,7 @@ const MIN_HOLD_MS = 1_000;
 /** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
-  readonly #kept: KeptDecisions;
+  readonly #saved: SavedDecisions;
   /** When each limit was last reported. */
   readonly #namedAtMs = new Map<string, number>();
   /** When each restricted tool was last reported. Entries expire after a minute. */
@@ -29,13 +29,13 @@ export class LimitNotes {
   /** Each cheaper model of a budget is reported once. */
   readonly #namedModels = new Set<string>();
 
-  constructor(say: (text: string) => void, kept: KeptDecisions) {
+  constructor(say: (text: string) => void, saved: SavedDecisions) {
     this.#say = say;
-    this.#kept = kept;
+    this.#saved = saved;
   }
 
   limited(call: LimitedCall): void {
-    this.#kept.keep(call.id);
+    this.#saved.keep(call.id);
     // The approval request was already announced when it was opened.
     if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
     const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);

@@ -93,8 +93,8 @@ export class SimulatedSidecar {
   }
 
   /** Schedules an action after a delay. It runs after the calls that end at the same time. */
-  after(delayMs: number, act: () => void): void {
-    this.#agenda.add(this.#nowMs + delayMs, act);
+  after(delayMs: number, action: () => void): void {
+    this.#agenda.add(this.#nowMs + delayMs, action);
   }
 
   /** Runs all events that are due until `wallMs`. Time never goes back. */
@@ -157,7 +157,7 @@ export class SimulatedSidecar {
       const attempt = this.#held.get(held);
       if (attempt === undefined) throw new Error('a held call was decided that nobody waits for');
       this.#held.delete(held);
-      this.#goOn(attempt, decision);
+      this.#next(attempt, decision);
     }
   }
 
@@ -195,10 +195,10 @@ export class SimulatedSidecar {
   }
 
   #decide(attempt: Attempt): void {
-    this.#goOn(attempt, this.#decider.decide(this.#toRequest(attempt, attempt.metered), this.#nowMs));
+    this.#next(attempt, this.#decider.decide(this.#toRequest(attempt, attempt.metered), this.#nowMs));
   }
 
-  #goOn(attempt: Attempt, decision: Decision): void {
+  #next(attempt: Attempt, decision: Decision): void {
     if (decision.kind === 'needs-owner') throw new Error('a simulation has no owners to ask');
     if (decision.kind === 'hold') {
       const { heldBy } = decision.held;

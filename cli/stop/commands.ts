@@ -2,7 +2,7 @@
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
-import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import { activeAt, type StopAction, toActionData } from '../../core/stop/stop-act.ts';
 import { MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
@@ -87,14 +87,14 @@ export const stop = adminCommand({
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
-        const act: StopAct = { target, ...end, kind: 'stop', by, atMs: Date.now() };
-        await applyStop(admin, act, terminal);
+        const action: StopAction = { target, ...end, kind: 'stop', by, atMs: Date.now() };
+        await applyStop(admin, action, terminal);
         const reach =
           at.kind === 'machine'
             ? 'flyball run, serve and mcp of this user on this machine'
             : 'sidecar of the control plane';
         terminal.out(
-          `${describeStop(act)}\nThis holds for every ${reach}. To undo it: ${toResume(target, at)}\n`,
+          `${describeStop(action)}\nThis holds for every ${reach}. To undo it: ${toResume(target, at)}\n`,
         );
         return EXIT.ok;
       },
@@ -130,7 +130,7 @@ export const resume = adminCommand({
       () => machineStops(terminal),
       async (admin) => {
         const atMs = Date.now();
-        const act: StopAct = {
+        const action: StopAction = {
           kind: 'resume',
           target,
           by,
@@ -138,7 +138,7 @@ export const resume = adminCommand({
           untilMs: Number.POSITIVE_INFINITY,
           reason: '',
         };
-        const isLifted = await applyStop(admin, act, terminal);
+        const isLifted = await applyStop(admin, action, terminal);
         if (isLifted) terminal.out(`the stop of ${describeTarget(target)} is lifted\n`);
         else
           terminal.err(
@@ -175,12 +175,12 @@ export const stops = adminCommand({
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
-        const acts = history ? await admin.stopHistory() : activeAt(await admin.stops(), Date.now());
+        const actions = history ? await admin.stopHistory() : activeAt(await admin.stops(), Date.now());
         const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
         const lines = json
-          ? acts.map((act) => JSON.stringify(toActData(act)))
-          : tableLines({ head, words: head.length }, acts.map(toRow), outStyle(terminal));
-        if (acts.length > 0) terminal.out(`${lines.join('\n')}\n`);
+          ? actions.map((action) => JSON.stringify(toActionData(action)))
+          : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
+        if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
         else terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${placeOf(at)}\n`);
         return EXIT.ok;
       },
@@ -191,10 +191,10 @@ export const stops = adminCommand({
 /** Applies a stop or a resume. Resolves to false if a resume found nothing to lift; rejects with a Problem. */
 export async function applyStop(
   admin: StopAdmin,
-  act: StopAct,
+  action: StopAction,
   { err }: Pick<Terminal, 'err'>,
 ): Promise<boolean> {
-  const { outcome, unsaved } = await admin.stop(act);
+  const { outcome, unsaved } = await admin.stop(action);
   if (outcome === 'full')
     throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
   if (unsaved)
@@ -209,7 +209,7 @@ async function readSubject(
   flags: SettingsOf<typeof TARGET_FLAGS> & { readonly allNamespaces?: boolean },
   words: readonly string[],
   at: Target,
-): Promise<Pick<StopAct, 'target' | 'by'>> {
+): Promise<Pick<StopAction, 'target' | 'by'>> {
   const named = readTarget(flags, words);
   if (flags.allNamespaces && named.namespace !== undefined)
     throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
@@ -231,7 +231,7 @@ function placeOf({ kind }: Target): string {
     : 'at the control plane';
 }
 
-function toRow({ atMs, by, kind, target, untilMs, reason }: StopAct): string[] {
+function toRow({ atMs, by, kind, target, untilMs, reason }: StopAction): string[] {
   const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
   return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
 }

@@ -2,7 +2,7 @@
 
 import { type Admin, ROUTES } from '../../admin/admin.ts';
 import { sendAction } from '../../admin/client.ts';
-import { hasEffect, isSameTarget, parseActs, type StopAct } from '../../core/stop/stop-act.ts';
+import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stop/stop-act.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
@@ -30,19 +30,19 @@ export function machineStops(terminal: Terminal): StopAdmin {
       error,
     );
   };
-  const history = (): Promise<StopAct[]> => file.read().catch(fail);
-  const append = async (act: StopAct): Promise<void> => {
-    if ((await file.append(act).catch(fail)) === 'disk') return;
+  const history = (): Promise<StopAction[]> => file.read().catch(fail);
+  const append = async (action: StopAction): Promise<void> => {
+    if ((await file.append(action).catch(fail)) === 'disk') return;
     terminal.err(
-      `warning: the disk of ${file.path} is full, so this ${act.kind} is only in memory, and ends with the machine's next start. Make room: the next stop or resume then saves it\n`,
+      `warning: the disk of ${file.path} is full, so this ${action.kind} is only in memory, and ends with the machine's next start. Make room: the next stop or resume then saves it\n`,
     );
   };
-  const stops = async (): Promise<StopAct[]> => replay(await history());
-  const resume = async (act: StopAct): Promise<boolean> => {
-    const holders = await findHolders(act, terminal);
-    const { answers, problems } = await postConfirmed(holders, ROUTES.resume.toPath(act), terminal);
-    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), act);
-    if (isLifted) await append(act);
+  const stops = async (): Promise<StopAction[]> => replay(await history());
+  const resume = async (action: StopAction): Promise<boolean> => {
+    const holders = await findHolders(action, terminal);
+    const { answers, problems } = await postConfirmed(holders, ROUTES.resume.toPath(action), terminal);
+    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
+    if (isLifted) await append(action);
     if (problems.length > 0)
       throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
     return isLifted;
@@ -50,10 +50,10 @@ export function machineStops(terminal: Terminal): StopAdmin {
   return {
     stops,
     stopHistory: history,
-    stop: async (act) => {
-      if (act.kind === 'resume') return { outcome: (await resume(act)) ? 'done' : 'unchanged' };
-      await append(act);
-      for (const { name } of await findHolders(act, terminal))
+    stop: async (action) => {
+      if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
+      await append(action);
+      for (const { name } of await findHolders(action, terminal))
         terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
       return { outcome: 'done' };
     },
@@ -63,13 +63,13 @@ export function machineStops(terminal: Terminal): StopAdmin {
 /**
  * The running processes with a stop that this act would lift or shorten. They require the user's confirmation for that.
  */
-async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSidecar[]> {
-  const isLoosened = ({ target, untilMs }: StopAct): boolean =>
-    isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
+async function findHolders(action: StopAction, { env }: Terminal): Promise<LocalSidecar[]> {
+  const isLoosened = ({ target, untilMs }: StopAction): boolean =>
+    isSameTarget(target, action.target) && (action.kind === 'resume' || untilMs > action.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
     const fetched = await sendAction(sidecar.origin, 'stops', undefined);
-    if (act.kind === 'resume') checkAnswered(sidecar, fetched);
-    return fetched.kind === 'answered' && parseActs(fetched.body).some(isLoosened) ? [sidecar] : [];
+    if (action.kind === 'resume') checkAnswered(sidecar, fetched);
+    return fetched.kind === 'answered' && parseActions(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();
 }

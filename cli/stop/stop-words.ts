@@ -2,7 +2,7 @@
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import { targetAsFlags, targetInWords } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 
@@ -19,7 +19,7 @@ export function toTargetFlags(target: StopTarget): string {
 }
 
 /** `agent coder is stopped by ann until 2027-01-31T18:00:00Z: it loops`. */
-export function describeStop({ target, by, untilMs, reason }: StopAct): string {
+export function describeStop({ target, by, untilMs, reason }: StopAction): string {
   const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
   const line = `${describeTarget(target)} is stopped by ${by}${until}${reason === '' ? '' : `: ${reason}`}`;
   return toPrintable(line, MAX_LINE);

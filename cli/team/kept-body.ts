@@ -5,7 +5,7 @@ import type { Readable, Writable } from 'node:stream';
 /** The bytes that the copies of one relay may still take. */
 export type Room = { freeBytes: number };
 
-export class KeptBody {
+export class BufferedBody {
   readonly #source: Readable;
   readonly #room: Room;
   #pieces: Buffer[] | undefined = [];

@@ -21,7 +21,7 @@ import {
   serveHops,
   TOKEN_HEADER,
 } from './hop.ts';
-import { KeptBody, type Room } from './kept-body.ts';
+import { BufferedBody, type Room } from './kept-body.ts';
 import { describeFailure, openServerLink, type ServerLink } from './server-link.ts';
 import type { MemberSettings } from './settings.ts';
 
@@ -79,7 +79,7 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
   // A page in a browser must not call with the member's token.
   const problem = requestProblem(hop.request.rawHeaders);
   if (problem !== undefined) return denyHop(hop, malformed(problem));
-  const body = new KeptBody(hop.request, context.room);
+  const body = new BufferedBody(hop.request, context.room);
   let firstFailureMs: number | undefined;
   try {
     for (let pauseMs = FIRST_PAUSE_MS; !hop.request.socket.destroyed; pauseMs *= 2) {
@@ -99,7 +99,7 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
 }
 
 /** Sends the request once. Resolves to the cause if it was certainly not executed and can be sent again. */
-function attempt(hop: Hop, body: KeptBody, { link, waiting }: RelayContext): Promise<string | undefined> {
+function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext): Promise<string | undefined> {
   const { request, response, isSocket } = hop;
   const sent = link.send(request.method ?? '', request.url ?? '', toServerFields(hop));
   const timer = setTimeout(() => sent.destroy(new Error()), isSocket ? HANDSHAKE_MS : CONTINUE_MS);

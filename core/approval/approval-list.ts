@@ -14,11 +14,11 @@ import {
 export type ApprovalList = readonly Approval[];
 
 /**
- * `book` is the new list, or the same object if nothing has changed.
+ * `list` is the new list, or the same object if nothing has changed.
  * `answered` is the newly answered request, for the audit record.
  */
 export type ApprovalStep<Result> = {
-  readonly book: ApprovalList;
+  readonly list: ApprovalList;
   readonly result: Result;
   readonly answered?: Approval;
 };
@@ -58,29 +58,29 @@ export function consult(
   asked: Consultation,
   wallMs: number,
 ): ApprovalStep<ApprovalVerdict> {
-  const book = withoutEnded(stored, wallMs);
-  const own = book.filter(({ subject }) => subject === asked.subject);
+  const list = withoutEnded(stored, wallMs);
+  const own = list.filter(({ subject }) => subject === asked.subject);
   const inState = (wanted: Approval['state']) => own.find(({ state }) => state === wanted);
   const taken = own.find(
     ({ state, budget, claim, answeredMs }) =>
       state === 'used' && (budget === undefined ? claim === asked.claim : wallMs < answeredMs + ARRIVAL_MS),
   );
-  if (taken !== undefined) return toStep(book, 'yes', taken);
+  if (taken !== undefined) return toStep(list, 'yes', taken);
   const denied = inState('denied');
-  if (denied !== undefined) return toStep(book, 'no', denied);
+  if (denied !== undefined) return toStep(list, 'no', denied);
   const approved = inState('approved');
   if (approved !== undefined)
-    return toStep(withChanged(book, { ...approved, state: 'used', claim: asked.claim }), 'yes', approved);
+    return toStep(withChanged(list, { ...approved, state: 'used', claim: asked.claim }), 'yes', approved);
   const open = inState('open');
-  return open === undefined ? openRequest(book, asked, wallMs) : toStep(book, 'open', open);
+  return open === undefined ? openRequest(list, asked, wallMs) : toStep(list, 'open', open);
 }
 
 function openRequest(
-  book: ApprovalList,
+  list: ApprovalList,
   { question, subject, id }: Consultation,
   wallMs: number,
 ): ApprovalStep<ApprovalVerdict> {
-  if (!hasRoom(book, question)) return { book, result: { kind: 'full', id: '', by: '' } };
+  if (!hasRoom(list, question)) return { list, result: { kind: 'full', id: '', by: '' } };
   const untilMs = Math.min(wallMs + REQUEST_MS, question.budget?.endMs ?? Number.POSITIVE_INFINITY);
   const opened: Approval = {
     ...question,
@@ -94,11 +94,11 @@ function openRequest(
     claim: '',
     isNotified: false,
   };
-  return toStep([...book, opened], 'open', opened);
+  return toStep([...list, opened], 'open', opened);
 }
 
-function hasRoom(book: ApprovalList, question: Question): boolean {
-  const open = book.filter(({ state }) => state === 'open');
+function hasRoom(list: ApprovalList, question: Question): boolean {
+  const open = list.filter(({ state }) => state === 'open');
   const ofNamespace = open.filter(({ namespace }) => namespace === question.namespace);
   const countSame = (part: 'agent' | 'user'): number =>
     ofNamespace.filter((each) => each[part] === question[part]).length;
@@ -114,9 +114,9 @@ function hasRoom(book: ApprovalList, question: Question): boolean {
 }
 
 /** Returns an approval whose call was never made, so that a retry can use it. */
-export function giveBack(book: ApprovalList, claim: string): ApprovalList {
-  const used = book.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
-  return used === undefined ? book : withChanged(book, { ...used, state: 'approved', claim: '' });
+export function giveBack(list: ApprovalList, claim: string): ApprovalList {
+  const used = list.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
+  return used === undefined ? list : withChanged(list, { ...used, state: 'approved', claim: '' });
 }
 
 /**
@@ -128,16 +128,16 @@ export function answer(
   said: PersonAnswer,
   wallMs: number,
 ): ApprovalStep<AnswerOutcome> {
-  const book = withoutEnded(stored, wallMs);
-  const before = book.find(({ id }) => id === said.id);
-  if (before === undefined) return { book, result: { outcome: 'unknown' } };
-  if (before.state === 'used') return { book, result: { outcome: 'used', approval: before } };
+  const list = withoutEnded(stored, wallMs);
+  const before = list.find(({ id }) => id === said.id);
+  if (before === undefined) return { list, result: { outcome: 'unknown' } };
+  if (before.state === 'used') return { list, result: { outcome: 'used', approval: before } };
   const amount = amountOf(before, said);
-  if (typeof amount === 'string') return { book, result: { outcome: 'invalid', problem: amount } };
+  if (typeof amount === 'string') return { list, result: { outcome: 'invalid', problem: amount } };
   const { budget } = before;
   const yes = budget === undefined ? 'approved' : 'used';
   const state = said.isYes ? yes : 'denied';
-  if (state === before.state) return { book, result: { outcome: 'unchanged', approval: before } };
+  if (state === before.state) return { list, result: { outcome: 'unchanged', approval: before } };
   const approval: Approval = {
     ...before,
     state,
@@ -146,7 +146,7 @@ export function answer(
     shown: '',
     ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
   };
-  return { book: withChanged(book, approval), result: { outcome: 'done', approval }, answered: approval };
+  return { list: withChanged(list, approval), result: { outcome: 'done', approval }, answered: approval };
 }
 
 /** The amount to add, or an error message if it is invalid. */
@@ -159,22 +159,22 @@ function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number
 }
 
 /** Removes expired requests. Returns the same object if none has expired. */
-export function withoutEnded(book: ApprovalList, wallMs: number): ApprovalList {
-  const left = book.filter(({ untilMs }) => wallMs < untilMs);
-  return left.length === book.length ? book : left;
+export function withoutEnded(list: ApprovalList, wallMs: number): ApprovalList {
+  const left = list.filter(({ untilMs }) => wallMs < untilMs);
+  return left.length === list.length ? list : left;
 }
 
-function withChanged(book: ApprovalList, changed: Approval): ApprovalList {
-  const others = book.filter(({ id }) => id !== changed.id);
+function withChanged(list: ApprovalList, changed: Approval): ApprovalList {
+  const others = list.filter(({ id }) => id !== changed.id);
   const alike = others.filter(({ state }) => state === changed.state);
   const forgotten = alike.length < MAX_ANSWERED ? undefined : alike[0];
   return [...others.filter((each) => each !== forgotten), changed];
 }
 
 function toStep(
-  book: ApprovalList,
+  list: ApprovalList,
   kind: ApprovalVerdict['kind'],
   { id, by }: Approval,
 ): ApprovalStep<ApprovalVerdict> {
-  return { book, result: { kind, id, by } };
+  return { list, result: { kind, id, by } };
 }

@@ -6,7 +6,7 @@ import { sumsOf } from '../decide/argument-sum.ts';
 import { OVERFLOW_DETAIL } from '../decide/deny.ts';
 import { isOfPayer } from '../decide/payer-call.ts';
 import { type Denial, policyLabel, type Violation } from '../denial/denial.ts';
-import type { BudgetAct } from '../extra/budget-act.ts';
+import type { BudgetAction } from '../extra/budget-act.ts';
 import { bucketOfCall, partsOfRule } from '../extra/budget-name.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
@@ -86,7 +86,7 @@ export function describeBudget({
 }
 
 /** The extra amount that an answer grants; undefined unless it approves a budget request. */
-export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAct | undefined {
+export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAction | undefined {
   if (budget === undefined || state !== 'used') return undefined;
   const { rule: ruleId, key, payer, amount: units } = budget;
   const bucket = { ruleId, kind: 'key', key, payer } as const;

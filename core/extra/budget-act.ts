@@ -5,7 +5,7 @@ import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
 /** The format of an act's id. */
-export const ACT_ID = /^[\w.:-]{1,64}$/;
+export const ACTION_ID = /^[\w.:-]{1,64}$/;
 
 /** Amounts are in the smallest steps of the budget's unit. */
 export type BudgetChange =
@@ -16,7 +16,7 @@ export type BudgetChange =
   | { readonly kind: 'undo'; readonly of: string };
 
 /** Applies to the period that contains `atMs`. Idempotent by `id`. */
-export type BudgetAct = BudgetChange & {
+export type BudgetAction = BudgetChange & {
   readonly id: string;
   readonly bucket: BucketName;
   readonly by: string;
@@ -63,7 +63,7 @@ export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'
 export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
 
 /** One line of the history. */
-export type BudgetRecord = { readonly act: BudgetAct; readonly result: BudgetResult };
+export type BudgetRecord = { readonly act: BudgetAction; readonly result: BudgetResult };
 
 /** True if the act is applied and saved. */
 export function isDone(result: BudgetResult): result is BudgetDone {
@@ -71,7 +71,7 @@ export function isDone(result: BudgetResult): result is BudgetDone {
 }
 
 /** Parses an act from JSON data; undefined if it is invalid. */
-export function parseBudgetAct(data: unknown): BudgetAct | undefined {
+export function parseBudgetAction(data: unknown): BudgetAction | undefined {
   if (!isMap(data)) return undefined;
   const { id, by, reason, atMs } = data;
   const [change, bucket] = [parseChange(data), parseBucketName(data.bucket)];
@@ -95,8 +95,8 @@ export function parseBudgetResult(data: unknown): BudgetResult | undefined {
 /** Parses a line of the history from JSON data; undefined if it is invalid. */
 export function parseBudgetRecord(data: unknown): BudgetRecord | undefined {
   if (!isMap(data)) return undefined;
-  const [act, result] = [parseBudgetAct(data.act), parseBudgetResult(data.result)];
-  return act && result && { act, result };
+  const [action, result] = [parseBudgetAction(data.act), parseBudgetResult(data.result)];
+  return action && result && { act: action, result };
 }
 
 function parseChange({ kind, units, of }: Readonly<Record<string, unknown>>): BudgetChange | undefined {
@@ -106,7 +106,7 @@ function parseChange({ kind, units, of }: Readonly<Record<string, unknown>>): Bu
 }
 
 function isId(value: unknown): value is string {
-  return typeof value === 'string' && ACT_ID.test(value);
+  return typeof value === 'string' && ACTION_ID.test(value);
 }
 
 /** True for a safe integer that is not negative. */

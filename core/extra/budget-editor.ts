@@ -5,7 +5,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { BucketName, DurableUse } from '../key/durable-use.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import type { Standings } from '../view/standing.ts';
-import type { BudgetAct, BudgetFigures, BudgetResult } from './budget-act.ts';
+import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-act.ts';
 import { type BudgetState, changeExtras, figuresOf, wantsLeased } from './change-extras.ts';
 
 /** The tables in which a decider keeps its budgets. */
@@ -42,10 +42,10 @@ export class BudgetEditor {
   }
 
   /** Applies the act now. Do not report it as done until `isSaved` is true. */
-  change(act: BudgetAct, nowMs: number): BudgetResult {
-    const slot = this.find(act.bucket, nowMs);
+  change(action: BudgetAction, nowMs: number): BudgetResult {
+    const slot = this.find(action.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
-    const { result, extras } = changeExtras(this.#stateOf(slot, nowMs), act);
+    const { result, extras } = changeExtras(this.#stateOf(slot, nowMs), action);
     if (extras === undefined) return result;
     this.#tables.buckets.setExtras(slot, extras);
     this.#tables.durable?.touch([slot]);
@@ -60,8 +60,8 @@ export class BudgetEditor {
   }
 
   /** See `wantsLeased`. */
-  wantsLeased(slot: Slot, act: BudgetAct, nowMs: number): boolean {
-    return wantsLeased(this.#stateOf(slot, nowMs), act);
+  wantsLeased(slot: Slot, action: BudgetAction, nowMs: number): boolean {
+    return wantsLeased(this.#stateOf(slot, nowMs), action);
   }
 
   /** True if all acts on this bucket are saved, or if this process saves nothing. */

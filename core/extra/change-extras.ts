@@ -3,7 +3,7 @@
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
 import { isMap } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
-import { type BudgetAct, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
+import { type BudgetAction, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
 
 /** Most acts that are remembered for one key. Older acts can be neither retried nor undone. */
 export const MAX_ENTRIES = 32;
@@ -24,30 +24,30 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
 export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
 
 /** The effect of an act. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
-export function changeExtras(state: BudgetState, act: BudgetAct): ExtrasChange {
+export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasChange {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
-  const known = before.entries.find(({ id }) => id === act.id);
+  const known = before.entries.find(({ id }) => id === action.id);
   if (known !== undefined)
     return { result: { outcome: 'repeated', units: known.units, ...figuresOf(state, before) } };
-  if (act.atMs < Math.max(state.startMs, before.fromMs)) return { result: { outcome: 'expired' } };
-  if (act.kind === 'undo') return undo(state, before, act);
+  if (action.atMs < Math.max(state.startMs, before.fromMs)) return { result: { outcome: 'expired' } };
+  if (action.kind === 'undo') return undo(state, before, action);
   if (limit === 0) return { result: { outcome: 'forbidden' } };
-  const units = act.kind === 'add' ? act.units : Math.max(0, spent - before.units);
+  const units = action.kind === 'add' ? action.units : Math.max(0, spent - before.units);
   if (before.units + units > MAX_STEPS) return { result: { outcome: 'too-large' } };
-  const entry = { id: act.id, isReset: act.kind === 'reset', atMs: act.atMs, units, kept: units };
+  const entry = { id: action.id, isReset: action.kind === 'reset', atMs: action.atMs, units, kept: units };
   return done(state, raise(before, entry, units), entry);
 }
 
 /** True if an undo would take back more after sidecars have returned their shares. */
-export function wantsLeased(state: BudgetState, act: BudgetAct): boolean {
+export function wantsLeased(state: BudgetState, action: BudgetAction): boolean {
   const takenOf = ({ result }: ExtrasChange): number => (result.outcome === 'done' ? result.units : 0);
-  return takenOf(changeExtras({ ...state, leased: 0 }, act)) > takenOf(changeExtras(state, act));
+  return takenOf(changeExtras({ ...state, leased: 0 }, action)) > takenOf(changeExtras(state, action));
 }
 
 function undo(
   state: BudgetState,
   before: Extras,
-  { id, atMs, of }: BudgetAct & { kind: 'undo' },
+  { id, atMs, of }: BudgetAction & { kind: 'undo' },
 ): ExtrasChange {
   const at = before.entries.findIndex((entry) => entry.id === of);
   const given = before.entries[at];

@@ -8,7 +8,7 @@ import {
   type BudgetRecord,
   isDone,
   isWhole,
-  parseBudgetAct,
+  parseBudgetAction,
   parseBudgetResult,
 } from './budget-act.ts';
 import { partsOfRule } from './budget-name.ts';
@@ -40,7 +40,7 @@ export function isWriteOff(record: HistoryRecord): record is WriteOff {
 export function parseWriteOff(data: unknown): WriteOff | undefined {
   if (!isMap(data) || !isMap(data.act) || data.act.kind !== 'write-off') return undefined;
   const { periodEndMs } = data.act;
-  const common = parseBudgetAct({ ...data.act, kind: 'reset' });
+  const common = parseBudgetAction({ ...data.act, kind: 'reset' });
   const result = parseBudgetResult(data.result);
   if (common === undefined || result === undefined || !isDone(result) || !isWhole(periodEndMs))
     return undefined;
@@ -48,8 +48,8 @@ export function parseWriteOff(data: unknown): WriteOff | undefined {
 }
 
 /** The id of the act that gives a write-off back. Because it is fixed, the amount is given back at most once. */
-export function giveBackId({ act }: WriteOff): string {
-  return `back-${act.id}`;
+export function giveBackId({ act: action }: WriteOff): string {
+  return `back-${action.id}`;
 }
 
 /**

@@ -1,13 +1,13 @@
 // Notices about stops that people or runaway rules have made.
 
 import { toTimestamp } from '../common/timestamp.ts';
-import { activeAt, type StopAct } from '../stop/stop-act.ts';
+import { activeAt, type StopAction } from '../stop/stop-act.ts';
 import { partsOf, targetAsFlags, targetInWords } from '../stop/target-words.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { sumUpByNamespace } from './storm.ts';
 
 /** One notice for each active stop. Many quarantines are summarized; stops by people never are. */
-export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, wallMs: number): Notice[] {
+export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
   const wayOut = `Each goes on by itself. \`${toCommand('stops')}\` lists them.`;
@@ -17,7 +17,7 @@ export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, w
   ];
 }
 
-function toNotice({ target, by, reason, atMs, untilMs }: StopAct, toCommand: ToCommand): Notice {
+function toNotice({ target, by, reason, atMs, untilMs }: StopAction, toCommand: ToCommand): Notice {
   const what = targetInWords(target);
   const resume = `\`${toCommand(`resume ${targetAsFlags(target)}`)}\``;
   return {

@@ -43,8 +43,8 @@ export class WriteOffNotices {
   }
 
   add(loss: BudgetLoss): void {
-    const [{ act }] = loss.writeOffs;
-    const { namespace, policy, limit } = partsOfRule(act.bucket.ruleId);
+    const [{ act: action }] = loss.writeOffs;
+    const { namespace, policy, limit } = partsOfRule(action.bucket.ruleId);
     this.#notices.push({
       kind: 'FlyballBudgetWrittenOff',
       labels: {
@@ -53,9 +53,9 @@ export class WriteOffNotices {
         limit,
         sidecar: loss.sidecar,
       },
-      occasion: act.id,
+      occasion: action.id,
       ...describeLoss(loss, this.#toCommand),
-      untilMs: act.atMs + NOTICE_MS,
+      untilMs: action.atMs + NOTICE_MS,
     });
   }
 

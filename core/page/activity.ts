@@ -6,31 +6,31 @@ import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
 import type { HistoryRecord } from '../extra/write-off.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import type { StopAct } from '../stop/stop-act.ts';
+import type { StopAction } from '../stop/stop-act.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
-import type { ActRow } from './page-api.ts';
-import type { PastActs, PolicyEdit } from './page-source.ts';
+import type { ActionRow } from './page-api.ts';
+import type { ActionHistory, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
 
 /** An act, whose text is built only if it is shown. */
-type ActEntry = {
+type ActionEntry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
   /** A glob; undefined if the act is not about an agent. */
   readonly agent: string | undefined;
-  toLine(): Omit<ActRow, 'at'>;
+  toLine(): Omit<ActionRow, 'at'>;
 };
 
 /**
  * The visible acts from `offset` on, newest first, and their total number. With `agent`: only acts about that agent.
  */
-export function toActRows(
-  past: PastActs,
+export function toActionRows(
+  past: ActionHistory,
   context: ViewerContext,
   { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
-): { readonly rows: ActRow[]; readonly total: number } {
-  const isAbout = (entry: ActEntry): boolean =>
+): { readonly rows: ActionRow[]; readonly total: number } {
+  const isAbout = (entry: ActionEntry): boolean =>
     agent === undefined ||
     (entry.agent !== undefined &&
       (entry.namespace ?? agent.namespace) === agent.namespace &&
@@ -39,8 +39,8 @@ export function toActRows(
     ...past.policies.map(ofPolicy),
     ...past.answers.map(ofAnswer),
     // Skip extra amounts from approvals: the answer's own row already shows them.
-    ...past.budgets.filter(({ act }) => !act.id.startsWith('approval-')).flatMap(ofBudget),
-    ...past.stops.map((act) => ofStop(act, context)),
+    ...past.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')).flatMap(ofBudget),
+    ...past.stops.map((action) => ofStop(action, context)),
   ]
     // On a single machine an agent can write the files that these acts come from.
     .filter(({ atMs }) => isTime(atMs))
@@ -53,8 +53,8 @@ export function toActRows(
   return { rows, total: entries.length };
 }
 
-function ofStop(act: StopAct, context: ViewerContext): ActEntry {
-  const { atMs, target, kind, untilMs, reason, by } = act;
+function ofStop(action: StopAction, context: ViewerContext): ActionEntry {
+  const { atMs, target, kind, untilMs, reason, by } = action;
   const toLine = () => {
     const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, context)}` : '';
     const what = `${kind === 'stop' ? 'stopped' : 'resumed'} ${describeTarget(target)}${until}`;
@@ -62,10 +62,10 @@ function ofStop(act: StopAct, context: ViewerContext): ActEntry {
       ? { who: 'Flyball', way: 'policy', what, on: by.slice('the policy '.length), reason }
       : { ...toAuthor(by), what, on: '', reason };
   };
-  return { atMs, namespace: namespaceOfStop(act), agent: target.agent, toLine };
+  return { atMs, namespace: namespaceOfStop(action), agent: target.agent, toLine };
 }
 
-function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActEntry {
+function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, what }: Approval): ActionEntry {
   const toLine = () => {
     const more =
       budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
@@ -79,10 +79,10 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function ofBudget({ act, result }: HistoryRecord): ActEntry[] {
+function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
   if (!isDone(result)) return [];
-  const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
-  const values = valuesOf(per, act.bucket.key);
+  const { name, namespace, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const values = valuesOf(per, action.bucket.key);
   const toLine = () => {
     const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
     const what = {
@@ -90,14 +90,15 @@ function ofBudget({ act, result }: HistoryRecord): ActEntry[] {
       reset: `reset the budget of ${recipient}`,
       undo: `took back ${amount} from ${recipient}`,
       'write-off': `wrote off ${amount} of the budget of ${recipient}`,
-    }[act.kind];
-    const author = act.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(act.by);
-    return { ...author, what, on: name, reason: act.reason };
+    }[action.kind];
+    const author =
+      action.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(action.by);
+    return { ...author, what, on: name, reason: action.reason };
   };
-  return [{ atMs: act.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
+  return [{ atMs: action.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
 }
 
-function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActEntry {
+function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {
   const line = { who: by || 'Somebody', what: `${change} a policy (revision ${revision})`, on: policy };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
@@ -111,7 +112,7 @@ export function describeKey(values: Readonly<Record<string, string>>): string {
   return parts.join(', ') || 'all agents';
 }
 
-function toAuthor(by: string): Pick<ActRow, 'who' | 'way'> {
+function toAuthor(by: string): Pick<ActionRow, 'who' | 'way'> {
   const { who, isPage } = fromAuthor(by);
   return { who, way: isPage ? 'page' : /\bwebhook\b/.test(by) ? 'webhook' : 'command' };
 }

@@ -3,11 +3,11 @@
 import { UNKNOWN } from '../call/call.ts';
 import type { HistoryRow } from '../history/usage-history.ts';
 import { hasWildcard } from '../policy/value/glob.ts';
-import { toActRows } from './activity.ts';
+import { toActionRows } from './activity.ts';
 import { toBlocked } from './blocked.ts';
 import { type BlockCause, findCauses, type NamedAgent } from './causes.ts';
 import type { AgentReply, AgentState, PartRow } from './page-api.ts';
-import type { PastActs } from './page-source.ts';
+import type { ActionHistory } from './page-source.ts';
 import type { Scene } from './scene.ts';
 import { toDecisionSentence } from './sentences.ts';
 import { type Tally, toSpendRow } from './spend-table.ts';
@@ -25,7 +25,7 @@ const SENTENCES: Readonly<Partial<Record<AgentState, string>>> = {
 /** The agent's usage today, by model, tool and session. */
 export type AgentParts = Readonly<Record<'model' | 'tool' | 'session', readonly HistoryRow[]>>;
 
-export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, scene: Scene): AgentReply {
+export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory, scene: Scene): AgentReply {
   const { namespace, name } = tally;
   const { context } = scene;
   const row = toSpendRow(tally, 'agent', scene);
@@ -48,7 +48,7 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: PastActs, sce
       call: each.subject,
       why: toDecisionSentence(each),
     })),
-    acts: toActRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
+    acts: toActionRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
 }
 

@@ -6,7 +6,7 @@ import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
-import { activeAt, type StopAct } from '../stop/stop-act.ts';
+import { activeAt, type StopAction } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
@@ -18,7 +18,7 @@ export type NamedAgent = { readonly name: string; readonly namespace: string };
  * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
  */
 export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
-  | { readonly state: 'stopped'; readonly stop: Stop | StopAct }
+  | { readonly state: 'stopped'; readonly stop: Stop | StopAction }
   | {
       readonly state: 'asks';
       readonly requests: readonly [Approval, ...Approval[]];

@@ -155,7 +155,7 @@ export type RowsReply = {
 /**
  * One line of Activity. `what` continues after `who`: "stopped test-fixer". `way` is page, command, policy or webhook.
  */
-export type ActRow = {
+export type ActionRow = {
   readonly at: string;
   readonly who: string;
   readonly what: string;
@@ -166,7 +166,7 @@ export type ActRow = {
 };
 
 /** `GET activity?after=`: the newest first. */
-export type ActivityReply = { readonly acts: readonly ActRow[]; readonly after: string | null };
+export type ActivityReply = { readonly acts: readonly ActionRow[]; readonly after: string | null };
 
 /** `GET limits?after=`: the fullest first. `behind`: sidecars that are not at that revision. */
 export type LimitsReply = {
@@ -202,7 +202,7 @@ export type AgentReply = SpendRow & {
     readonly call: string;
     readonly why: string;
   }[];
-  readonly acts: readonly ActRow[];
+  readonly acts: readonly ActionRow[];
 };
 
 /** `POST answers/ID`. Without `amount`, an approval adds the requested amount. */
@@ -219,4 +219,4 @@ export type StopRequest = {
 export type ExtraRequest = { readonly limit: string; readonly amount: number };
 
 /** The response to every act. `undo` is the token for `POST undo {undo}`; null if the act cannot be undone. */
-export type ActReply = { readonly message: string; readonly undo: string | null };
+export type ActionReply = { readonly message: string; readonly undo: string | null };

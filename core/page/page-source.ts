@@ -3,7 +3,7 @@
 import type { Approval } from '../approval/approval.ts';
 import type { HistoryRecord } from '../extra/write-off.ts';
 import type { Stop } from '../policy/stop-rule.ts';
-import type { StopAct } from '../stop/stop-act.ts';
+import type { StopAction } from '../stop/stop-act.ts';
 import type { MostUsed } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
@@ -19,8 +19,8 @@ export type PageState = MostUsed & {
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
-  /** The active stops: `StopAct`s of people and runaway rules, and `Stop`s of policies. */
-  readonly stops: readonly (Stop | StopAct)[];
+  /** The active stops: `StopAction`s of people and runaway rules, and `Stop`s of policies. */
+  readonly stops: readonly (Stop | StopAction)[];
   /** Open requests. */
   readonly approvals: readonly Approval[];
 };
@@ -35,8 +35,8 @@ export type PolicyEdit = {
 };
 
 /** Past acts, as far as they are kept. Each list has the oldest first. */
-export type PastActs = {
-  readonly stops: readonly StopAct[];
+export type ActionHistory = {
+  readonly stops: readonly StopAction[];
   readonly answers: readonly Approval[];
   readonly budgets: readonly HistoryRecord[];
   readonly policies: readonly PolicyEdit[];

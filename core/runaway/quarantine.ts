@@ -1,7 +1,7 @@
 // A quarantine: a time-limited stop of one conversation, or of the surplus agents of one session.
 
 import { MAX_REASON_LENGTH } from '../policy/stop-rule.ts';
-import type { StopAct } from '../stop/stop-act.ts';
+import type { StopAction } from '../stop/stop-act.ts';
 
 export const QUARANTINE_MS = 600_000;
 
@@ -22,11 +22,11 @@ export function toRunawayId(subject: number): string {
 }
 
 /** Creates the stop for a quarantine that begins now. `namespace` is undefined outside a cluster. */
-export function toQuarantineAct(
+export function toQuarantineAction(
   { runaway, policy, reason }: Quarantine,
   namespace: string | undefined,
   wallMs: number,
-): StopAct {
+): StopAction {
   return {
     kind: 'stop',
     target: namespace === undefined ? { runaway } : { namespace, runaway },

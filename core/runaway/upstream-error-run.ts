@@ -24,8 +24,8 @@ export class UpstreamErrorRun {
     const timesMs = this.#timesMs.slice(1 - HAMMERING_CALLS).concat(nowMs);
     this.#timesMs = timesMs;
     const isDense = timesMs.length === HAMMERING_CALLS && nowMs - (timesMs[0] ?? 0) <= HAMMERING_WINDOW_MS;
-    const goesOn = this.pausedUntilMs > 0 && nowMs - this.pausedUntilMs <= HAMMERING_WINDOW_MS;
-    if (isDense || goesOn) this.pausedUntilMs = nowMs + Math.min(retryAfterMs, MAX_PAUSE_MS);
+    const continues = this.pausedUntilMs > 0 && nowMs - this.pausedUntilMs <= HAMMERING_WINDOW_MS;
+    if (isDense || continues) this.pausedUntilMs = nowMs + Math.min(retryAfterMs, MAX_PAUSE_MS);
     else this.isNotified = false;
   }
 }

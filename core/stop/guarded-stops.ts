@@ -2,34 +2,34 @@
 // one.
 
 import type { StopTarget } from '../policy/stop-rule.ts';
-import { applyAct, isSameTarget, type StopAct } from './stop-act.ts';
+import { applyAction, isSameTarget, type StopAction } from './stop-act.ts';
 
 export class GuardedStops {
-  #stops: readonly StopAct[];
+  #stops: readonly StopAction[];
   #lines: readonly string[];
 
-  /** `acts` is the file's content before the agent starts. All of these acts count. */
-  constructor(acts: readonly StopAct[]) {
-    this.#stops = acts.reduce(applyAct, []);
-    this.#lines = acts.map(toLine);
+  /** `actions` is the file's content before the agent starts. All of these acts count. */
+  constructor(actions: readonly StopAction[]) {
+    this.#stops = actions.reduce(applyAction, []);
+    this.#lines = actions.map(toLine);
   }
 
   /** The stops, including any that have expired. */
-  get stops(): readonly StopAct[] {
+  get stops(): readonly StopAction[] {
     return this.#stops;
   }
 
-  /** Adds the stops that are new in the file. `acts` is its current content. */
-  follow(acts: readonly StopAct[]): void {
-    const lines = acts.map(toLine);
+  /** Adds the stops that are new in the file. `actions` is its current content. */
+  follow(actions: readonly StopAction[]): void {
+    const lines = actions.map(toLine);
     const firstNew = lines.findIndex((line, at) => line !== this.#lines[at]);
     if (firstNew < 0) return;
     this.#lines = lines;
-    for (const act of acts.slice(firstNew)) {
-      const held = this.#stops.find(({ target }) => isSameTarget(target, act.target));
-      // Do not use `applyAct`: a line with a time in the future would end the other stops.
-      if (act.kind === 'stop' && act.untilMs >= (held?.untilMs ?? 0))
-        this.#stops = [...this.#stops.filter((stop) => stop !== held), act];
+    for (const action of actions.slice(firstNew)) {
+      const held = this.#stops.find(({ target }) => isSameTarget(target, action.target));
+      // Do not use `applyAction`: a line with a time in the future would end the other stops.
+      if (action.kind === 'stop' && action.untilMs >= (held?.untilMs ?? 0))
+        this.#stops = [...this.#stops.filter((stop) => stop !== held), action];
     }
   }
 
@@ -39,6 +39,6 @@ export class GuardedStops {
   }
 }
 
-function toLine(act: StopAct): string {
-  return JSON.stringify(act);
+function toLine(action: StopAction): string {
+  return JSON.stringify(action);
 }

@@ -5,7 +5,7 @@ import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
 /** A resume has neither an end nor a reason. */
-export type StopAct = Stop & {
+export type StopAction = Stop & {
   readonly kind: 'stop' | 'resume';
   readonly by: string;
   /** By the wall clock. */
@@ -13,9 +13,9 @@ export type StopAct = Stop & {
 };
 
 /** The stops that are active after an act, the oldest first. It replaces or lifts the stop with its target, and no other. */
-export function applyAct(stops: readonly StopAct[], act: StopAct): StopAct[] {
-  const others = activeAt(stops, act.atMs).filter(({ target }) => !isSameTarget(target, act.target));
-  return act.kind === 'stop' ? [...others, act] : others;
+export function applyAction(stops: readonly StopAction[], action: StopAction): StopAction[] {
+  const others = activeAt(stops, action.atMs).filter(({ target }) => !isSameTarget(target, action.target));
+  return action.kind === 'stop' ? [...others, action] : others;
 }
 
 /** The stops that have not expired. */
@@ -24,9 +24,10 @@ export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: numb
 }
 
 /** False for a resume that finds no stop to lift. */
-export function hasEffect(stops: readonly StopAct[], act: StopAct): boolean {
+export function hasEffect(stops: readonly StopAction[], action: StopAction): boolean {
   return (
-    act.kind === 'stop' || activeAt(stops, act.atMs).some(({ target }) => isSameTarget(target, act.target))
+    action.kind === 'stop' ||
+    activeAt(stops, action.atMs).some(({ target }) => isSameTarget(target, action.target))
   );
 }
 
@@ -36,7 +37,7 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
 }
 
 /** As JSON data, in format 1 of docs/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
-export function toActData({ kind, atMs, by, target, untilMs, reason }: StopAct): object {
+export function toActionData({ kind, atMs, by, target, untilMs, reason }: StopAction): object {
   return {
     act: kind,
     at: toTimestamp(atMs - (atMs % 1_000)),
@@ -48,10 +49,10 @@ export function toActData({ kind, atMs, by, target, untilMs, reason }: StopAct):
 }
 
 /**
- * Parses what `toActData` wrote; undefined for anything else. A target with an unknown part is rejected too: without
+ * Parses what `toActionData` wrote; undefined for anything else. A target with an unknown part is rejected too: without
  * that part it would stop too much.
  */
-export function parseAct(data: unknown): StopAct | undefined {
+export function parseAction(data: unknown): StopAction | undefined {
   if (!isMap(data)) return undefined;
   const { act: kind, by, target, until, reason = '' } = data;
   const atMs = parseTimestamp(data.at);
@@ -64,8 +65,8 @@ export function parseAct(data: unknown): StopAct | undefined {
 }
 
 /** The valid acts in a list; empty if the data is not a list. */
-export function parseActs(list: unknown): StopAct[] {
-  return Array.isArray(list) ? list.flatMap((data) => parseAct(data) ?? []) : [];
+export function parseActions(list: unknown): StopAction[] {
+  return Array.isArray(list) ? list.flatMap((data) => parseAction(data) ?? []) : [];
 }
 
 function isTarget(data: unknown): data is StopTarget {

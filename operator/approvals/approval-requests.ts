@@ -22,11 +22,11 @@ const MAX_QUESTION_BYTES = 6_000;
 
 /** Never rejects. */
 export async function answerApprovalRequest(
-  desk: ApprovalService,
+  service: ApprovalService,
   namespace: string,
   request: ApprovalRequest,
 ): Promise<ApprovalReply> {
-  const reply = await perform(desk, namespace, request).then(
+  const reply = await perform(service, namespace, request).then(
     (verdict) => verdict && { verdict: verdict.kind, id: verdict.id, by: verdict.by },
     (error: unknown) => ({ problem: toProblem(error).message }),
   );
@@ -34,17 +34,17 @@ export async function answerApprovalRequest(
 }
 
 async function perform(
-  desk: ApprovalService,
+  service: ApprovalService,
   namespace: string,
   { question: json, claim }: ApprovalRequest,
 ): Promise<ApprovalVerdict | undefined> {
   if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim is not 16 to 64 letters, digits and dashes');
-  if (json === '') return desk.giveBack(namespace, claim).then(() => undefined);
+  if (json === '') return service.giveBack(namespace, claim).then(() => undefined);
   const question =
     Buffer.byteLength(json) > MAX_QUESTION_BYTES ? undefined : parseQuestion(parseJsonMap(json));
   if (question === undefined) throw new Problem('INVALID', 'question is no question');
   if (question.budget !== undefined) checkBudget(question.budget, namespace);
-  return desk.consult({ ...question, namespace }, claim);
+  return service.consult({ ...question, namespace }, claim);
 }
 
 /**

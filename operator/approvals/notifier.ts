@@ -6,13 +6,13 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { postWebhook, type WebhookResult } from '../../runtime/webhook.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import type { StoredBooks } from './stored-books.ts';
+import type { EtcdApprovalStore } from './stored-books.ts';
 import type { WebhookSigner } from './webhook-signer.ts';
 
 export type NotifierParts = {
   readonly url: URL;
   readonly signer: WebhookSigner;
-  readonly books: StoredBooks;
+  readonly store: EtcdApprovalStore;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
@@ -47,8 +47,8 @@ export class Notifier {
   }
 
   #sendDue(): void {
-    const { books, clock, isResponsible } = this.#parts;
-    const due = books.open(clock.wallMs()).filter(([, { isNotified }]) => !isNotified);
+    const { store, clock, isResponsible } = this.#parts;
+    const due = store.open(clock.wallMs()).filter(([, { isNotified }]) => !isNotified);
     const ids = new Set(due.map(([, { id }]) => id));
     this.#attempts = new Map([...this.#attempts].filter(([id]) => ids.has(id)));
     if (due.length === 0 || !isResponsible()) return;
@@ -60,7 +60,7 @@ export class Notifier {
   }
 
   async #attempt(name: string, approval: Approval, pauseMs: number): Promise<void> {
-    const { books, clock, log, metrics, url } = this.#parts;
+    const { store, clock, log, metrics, url } = this.#parts;
     const { id } = approval;
     this.#sending += 1;
     this.#attempts.set(id, { nextMs: Number.POSITIVE_INFINITY, pauseMs });
@@ -73,9 +73,9 @@ export class Notifier {
     this.#sending -= 1;
     if (isDelivered)
       // If this write fails, the request is sent again only if another replica takes over.
-      await books
-        .update(name, (book) => ({
-          book: book.map((each) => (each.id === id ? { ...each, isNotified: true } : each)),
+      await store
+        .update(name, (list) => ({
+          list: list.map((each) => (each.id === id ? { ...each, isNotified: true } : each)),
           result: undefined,
         }))
         .catch(() => undefined);

@@ -13,7 +13,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import type { Store } from '../store/store.ts';
 import { createAnswerServer } from './answer-server.ts';
 import { Notifier } from './notifier.ts';
-import { StoredBooks } from './stored-books.ts';
+import { EtcdApprovalStore } from './stored-books.ts';
 import type { WebhookSettings } from './webhook-settings.ts';
 import { WebhookSigner } from './webhook-signer.ts';
 
@@ -32,7 +32,7 @@ const CLOSE_GRACE_MS = 2_000;
 export class ReplicaApprovals {
   readonly keeper: ApprovalKeeper;
   readonly #parts: ApprovalParts;
-  readonly #books: StoredBooks;
+  readonly #store: EtcdApprovalStore;
 
   constructor(parts: ApprovalParts) {
     const answered = ({ id, state, by, policy }: Approval): void => {
@@ -40,22 +40,22 @@ export class ReplicaApprovals {
       parts.log.warn('an approval request was answered', { command, policy, name: by, value: id });
     };
     this.#parts = parts;
-    this.#books = new StoredBooks(parts.store);
-    this.keeper = new ApprovalKeeper({ ...parts, books: this.#books, answered });
+    this.#store = new EtcdApprovalStore(parts.store);
+    this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, answered });
   }
 
   /** Resolves to the port for signed answers, if there is one. Rejects with a Problem for invalid settings. */
   start(settings: WebhookSettings, lifecycle: Lifecycle): Promise<number | undefined> {
     const { clock, log, metrics } = this.#parts;
-    const books = this.#books;
-    lifecycle.onStop('approvals', books.watch(), 0);
+    const store = this.#store;
+    lifecycle.onStop('approvals', store.watch(), 0);
     const sweeper = setInterval(() => {
-      books
+      store
         .sweep(clock.wallMs())
         .catch((error) => log.debug('ended approval requests were not deleted', { error }));
     }, SWEEP_MS).unref();
     lifecycle.onStop('approval sweeper', () => clearInterval(sweeper), 0);
-    metrics.openApprovals.observe((set) => set({}, books.open(clock.wallMs()).length));
+    metrics.openApprovals.observe((set) => set({}, store.open(clock.wallMs()).length));
     return this.#startWebhook(settings, lifecycle);
   }
 
@@ -73,7 +73,7 @@ export class ReplicaApprovals {
     const signer = new WebhookSigner(file, clock);
     // Fail on a bad key file at startup, not while a call waits for approval.
     await signer.sign('', '');
-    const notifier = url && new Notifier({ ...this.#parts, books: this.#books, url, signer });
+    const notifier = url && new Notifier({ ...this.#parts, store: this.#store, url, signer });
     lifecycle.onStop('approval notifier', () => notifier?.close(), 0);
     if (address === undefined) return undefined;
     const server = createAnswerServer({ keeper: this.keeper, signer, log });

@@ -18,9 +18,9 @@ export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
 /** Ends each name, so that none is the prefix of another. */
 const END = '/';
 
-export class StoredBooks implements ApprovalStore {
+export class EtcdApprovalStore implements ApprovalStore {
   readonly #store: Store;
-  #recent = new Map<string, { readonly revision: number; readonly book: ApprovalList }>();
+  #recent = new Map<string, { readonly revision: number; readonly list: ApprovalList }>();
   /**
    * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
    * retry.
@@ -38,26 +38,26 @@ export class StoredBooks implements ApprovalStore {
         entries.map((entry) => {
           const known = this.#recent.get(nameOf(entry));
           const revision = entry.modRevision;
-          return [nameOf(entry), known?.revision === revision ? known : { revision, book: toBook(entry) }];
+          return [nameOf(entry), known?.revision === revision ? known : { revision, list: toBook(entry) }];
         }),
       );
     });
   }
 
   recent(name: string): ApprovalList {
-    return this.#recent.get(name)?.book ?? [];
+    return this.#recent.get(name)?.list ?? [];
   }
 
   /** The open requests as the watch last saw them, each with the name of its book. */
   open(wallMs: number): [string, Approval][] {
-    return [...this.#recent].flatMap(([name, { book }]) =>
-      withoutEnded(book, wallMs)
+    return [...this.#recent].flatMap(([name, { list }]) =>
+      withoutEnded(list, wallMs)
         .filter(({ state }) => state === 'open')
         .map((approval): [string, Approval] => [name, approval]),
     );
   }
 
-  update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+  update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#write(BOOKS + encodeURIComponent(name) + END, step);
     const done = (this.#steps.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
       if (this.#steps.get(name) === done) this.#steps.delete(name);
@@ -78,21 +78,21 @@ export class StoredBooks implements ApprovalStore {
 
   /** Deletes requests that have ended, and with them their arguments. */
   async sweep(wallMs: number): Promise<void> {
-    for (const [name, { book }] of this.#recent)
-      if (withoutEnded(book, wallMs) !== book)
-        await this.update(name, (stored) => ({ book: withoutEnded(stored, wallMs), result: undefined }));
+    for (const [name, { list }] of this.#recent)
+      if (withoutEnded(list, wallMs) !== list)
+        await this.update(name, (stored) => ({ list: withoutEnded(stored, wallMs), result: undefined }));
   }
 
-  async #write<Result>(key: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+  async #write<Result>(key: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     for (;;) {
       const [entry] = (await this.#store.read(key)).entries;
       const before = toBook(entry);
-      const { book, result, answered } = step(before);
-      if (book === before) return result;
+      const { list, result, answered } = step(before);
+      if (list === before) return result;
       const change: StoreChange =
-        book.length === 0
+        list.length === 0
           ? { kind: 'delete', key }
-          : { kind: 'put', key, value: JSON.stringify({ requests: book }) };
+          : { kind: 'put', key, value: JSON.stringify({ requests: list }) };
       const { kind } = await this.#store.write(
         [isAsRead(key, entry)],
         answered === undefined ? [change] : [change, ...toChanges(answered)],

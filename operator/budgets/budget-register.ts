@@ -6,11 +6,11 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
-  type BudgetAct,
+  type BudgetAction,
   type BudgetRecord,
   type BudgetResult,
   isDone,
-  parseBudgetAct,
+  parseBudgetAction,
   parseBudgetRecord,
 } from '../../core/extra/budget-act.ts';
 import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/extra/write-off.ts';
@@ -27,7 +27,7 @@ import {
 import { toWriteParts } from '../store/write-parts.ts';
 
 const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
-export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
+export const ACTIONS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
 /** Shorter than the timeout of the command. */
@@ -35,11 +35,11 @@ const WAIT_MS = 3_500;
 const POLL_MS = 20;
 
 /** A budget change that waits for its owner. */
-export type PendingAct = { readonly act: BudgetAct; readonly entry: StoreEntry };
+export type PendingAction = { readonly act: BudgetAction; readonly entry: StoreEntry };
 
 /** The write that queues a change for the owner of its budget. */
-export function toPendingWrite(act: BudgetAct): StoreChange {
-  return { kind: 'put', key: PENDING_PREFIX + act.id, value: JSON.stringify(act) };
+export function toPendingWrite(action: BudgetAction): StoreChange {
+  return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
 }
 
 /** Every method rejects with the Problems of the store. */
@@ -56,11 +56,11 @@ export class BudgetRegister {
    * Queues the change for the budget's owner, and waits for the result. Each id is applied at most once. After
    * `pending` or a rejection, the change may still be applied.
    */
-  async act(given: BudgetAct): Promise<BudgetResult> {
+  async act(given: BudgetAction): Promise<BudgetResult> {
     // Clamp the time. Once a budget key drops an act, all older acts count as expired: a future act would expire every
     // one.
-    const act = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
-    const [pendingKey, actKey] = [PENDING_PREFIX + act.id, ACTS_PREFIX + act.id];
+    const action = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
+    const [pendingKey, actionKey] = [PENDING_PREFIX + action.id, ACTIONS_PREFIX + action.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;
     let isPending = false;
     do {
@@ -69,12 +69,12 @@ export class BudgetRegister {
         await pause(POLL_MS);
         continue;
       }
-      const entry = await this.#read(actKey);
+      const entry = await this.#read(actionKey);
       const result = entry && toRecord(entry)?.result;
       if (result !== undefined && isPending) return result;
       if (result !== undefined && isDone(result)) return { ...result, outcome: 'repeated' };
-      const conditions = [isAsRead(pendingKey, undefined), isAsRead(actKey, entry)];
-      isPending = (await this.#store.write(conditions, [toPendingWrite(act)])).kind === 'written';
+      const conditions = [isAsRead(pendingKey, undefined), isAsRead(actionKey, entry)];
+      isPending = (await this.#store.write(conditions, [toPendingWrite(action)])).kind === 'written';
     } while (this.#clock.nowMs() < untilMs);
     return { outcome: 'pending' };
   }
@@ -88,7 +88,10 @@ export class BudgetRegister {
 
   /** Every act that was done and every write-off, the oldest first. */
   async history(): Promise<HistoryRecord[]> {
-    const readings = await Promise.all([this.#store.read(ACTS_PREFIX), this.#store.read(WRITE_OFFS_PREFIX)]);
+    const readings = await Promise.all([
+      this.#store.read(ACTIONS_PREFIX),
+      this.#store.read(WRITE_OFFS_PREFIX),
+    ]);
     const records = inOrder(readings.flatMap(({ entries }) => entries)).flatMap<HistoryRecord>(
       (entry) => toRecord(entry) ?? parseWriteOff(parseJsonMap(entry.value)) ?? [],
     );
@@ -104,23 +107,27 @@ export class BudgetRegister {
   }
 
   /** The pending changes, oldest first. Invalid entries are deleted, or every replica would wait for them forever. */
-  async pending(): Promise<PendingAct[]> {
-    const pending: PendingAct[] = [];
+  async pending(): Promise<PendingAction[]> {
+    const pending: PendingAction[] = [];
     for (const entry of inOrder((await this.#store.read(PENDING_PREFIX)).entries)) {
-      const act = parseBudgetAct(parseJsonMap(entry.value));
-      if (act !== undefined) pending.push({ act, entry });
+      const action = parseBudgetAction(parseJsonMap(entry.value));
+      if (action !== undefined) pending.push({ act: action, entry });
       else await this.#store.write([isAsRead(entry.key, entry)], [{ kind: 'delete', key: entry.key }]);
     }
     return pending;
   }
 
   /** Records the result of a pending change. False if `fence` does not hold, or another replica recorded it first. */
-  async answer({ act, entry }: PendingAct, result: BudgetResult, fence: WriteCondition): Promise<boolean> {
+  async answer(
+    { act: action, entry }: PendingAction,
+    result: BudgetResult,
+    fence: WriteCondition,
+  ): Promise<boolean> {
     const { kind } = await this.#store.write(
       [fence, isAsRead(entry.key, entry)],
       [
         { kind: 'delete', key: entry.key },
-        { kind: 'put', key: ACTS_PREFIX + act.id, value: JSON.stringify({ act, result }) },
+        { kind: 'put', key: ACTIONS_PREFIX + action.id, value: JSON.stringify({ act: action, result }) },
       ],
     );
     return kind === 'written';

@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
-import type { BudgetRegister, PendingAct } from './budget-register.ts';
+import type { BudgetRegister, PendingAction } from './budget-register.ts';
 
 export type BudgetWorkerOptions = {
   readonly register: BudgetRegister;
@@ -56,22 +56,22 @@ export class BudgetWorker {
     this.#isWorking = false;
   }
 
-  async #apply(pending: PendingAct): Promise<void> {
+  async #apply(pending: PendingAction): Promise<void> {
     const { register, ownedShard, metrics, log } = this.#options;
-    const { act } = pending;
-    const rule = partsOfRule(act.bucket.ruleId);
+    const { act: action } = pending;
+    const rule = partsOfRule(action.bucket.ruleId);
     const shard = shardOf(rule);
     const owned = ownedShard(shard);
-    const changed = await owned?.changeBudget(act);
+    const changed = await owned?.changeBudget(action);
     if (owned === undefined || changed === undefined || changed.outcome === 'pending') return;
     // An earlier attempt applied the change, but could not record the result.
     const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
     const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
     if (!(await register.answer(pending, result, fence)) || result.outcome !== 'done') return;
-    metrics.budgetActs.at({ act: act.kind }).add(1);
+    metrics.budgetActs.at({ act: action.kind }).add(1);
     log.warn('a budget was changed', {
-      command: act.kind,
-      name: act.by,
+      command: action.kind,
+      name: action.by,
       value: result.units,
       limit: rule.name,
     });

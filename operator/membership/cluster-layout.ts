@@ -87,19 +87,19 @@ export function readCluster({ revision, entries }: Reading): Cluster {
 }
 
 /** True if every replica supports shares. Until then no owner leases any, because its successor might ignore them. */
-export function isSpreading({ members }: Cluster): boolean {
-  return members.size > 0 && [...members.values()].every(({ spreads }) => spreads);
+export function allSupportShares({ members }: Cluster): boolean {
+  return members.size > 0 && [...members.values()].every(({ spreads: supportsShares }) => supportsShares);
 }
 
 function readMember({ key, value, modRevision }: StoreEntry): ReplicaMember | undefined {
-  const { address, healthPort, policies, lease, spreads } = parseJsonMap(value);
+  const { address, healthPort, policies, lease, spreads: supportsShares } = parseJsonMap(value);
   if (!key.startsWith(MEMBERS) || typeof address !== 'string') return undefined;
   return {
     address,
     healthPort: typeof healthPort === 'number' ? healthPort : 0,
     policies: textOf(policies),
     lease: textOf(lease),
-    spreads: spreads === true,
+    spreads: supportsShares === true,
     revision: modRevision,
   };
 }

@@ -7,10 +7,10 @@ import type { Log } from '../../runtime/log.ts';
 import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import { planClaims } from './claim-plan.ts';
 import {
+  allSupportShares,
   CLUSTER_PREFIX,
   type Cluster,
   claimKey,
-  isSpreading,
   memberKey,
   type ReplicaClaim,
   type ReplicaMember,
@@ -25,8 +25,8 @@ const RECONCILE_MS = 1_000;
 
 /** Receives the claims that this replica wins and loses. */
 export interface ClaimUser {
-  /** This replica holds the claim until `release` resolves or `lost` is called. `spreads`: see `isSpreading`. */
-  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void;
+  /** This replica holds the claim until `release` resolves or `lost` is called. `supportsShares`: see `allSupportShares`. */
+  won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void;
   /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
   release(claim: ReplicaClaim): Promise<void>;
   /** The claim is lost, and another replica may hold it already. */
@@ -134,7 +134,7 @@ export class Membership {
     const { take, give } = planClaims(view, this.#options.clock.nowMs());
     for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
     // Release shards that were won without shares: once they are won again, their owner leases shares.
-    const old = isSpreading(cluster) ? this.#unspread : [];
+    const old = allSupportShares(cluster) ? this.#unspread : [];
     for (const claim of [...give, ...old]) this.#start(claim, () => this.#give(claim));
   }
 
@@ -149,7 +149,7 @@ export class Membership {
     }
     const nowMs = this.#options.clock.nowMs();
     // Plan only with replicas that support shares, so that leased shares never move to one that ignores them.
-    const peers = [...members].filter(([, { spreads }]) => spreads);
+    const peers = [...members].filter(([, { spreads: supportsShares }]) => supportsShares);
     this.#known = new Map(peers.map(([name]) => [name, this.#known.get(name) ?? nowMs]));
   }
 
@@ -227,10 +227,10 @@ export class Membership {
 
   #win(claim: ReplicaClaim, epoch: number): void {
     if (this.#own.has(claim) || this.#released.has(epoch)) return;
-    const spreads = this.#cluster !== undefined && isSpreading(this.#cluster);
+    const supportsShares = this.#cluster !== undefined && allSupportShares(this.#cluster);
     this.#own.set(claim, epoch);
-    if (!spreads && claim !== 'publisher') this.#unspread.add(claim);
-    this.#options.user.won(claim, epoch, spreads);
+    if (!supportsShares && claim !== 'publisher') this.#unspread.add(claim);
+    this.#options.user.won(claim, epoch, supportsShares);
   }
 
   #lose(claim: ReplicaClaim): void {

@@ -3,7 +3,7 @@
 import type { ToCommand } from '../../core/notice/notice.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { BudgetLoss } from '../../core/notice/write-off-notices.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -38,7 +38,7 @@ export class ReplicaNotices {
     if (!hasReceivers(settings)) return;
     const { store, clock, log, metrics } = this.#parts;
     const limits = this.#shards;
-    let stops: readonly StopAct[] = [];
+    let stops: readonly StopAction[] = [];
     const end = new StopRegister(store, clock).watch((list) => {
       // A list that cannot be read lifts no stop.
       if (list.revision > 0) stops = list.stops;

@@ -42,7 +42,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
   const state = async (): Promise<PageState> => {
     if (kept === undefined || clock.nowMs() - kept.atMs >= LIMITS_MS)
       kept = { limits: parts.limits.read(), atMs: clock.nowMs() };
-    const [limits, acts, approvals] = await Promise.all([kept.limits, admin.stops(), admin.approvals()]);
+    const [limits, actions, approvals] = await Promise.all([kept.limits, admin.stops(), admin.approvals()]);
     const { registry, ...sidecars } = replica.state;
     const revision = registry?.kind === 'current' ? registry.policies.revision : 0;
     const { agents } = board;
@@ -51,7 +51,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
       revision,
       agents,
       ...countSidecars(sidecars, revision, board),
-      stops: activeAt([...acts, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
+      stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
       approvals: approvals.filter((approval) => approval.state === 'open'),
     };
   };
@@ -66,7 +66,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
       policies: await readPolicyEdits(store),
     }),
     answer: (answer, isOnlyFirst) => admin.answer(answer, isOnlyFirst).finally(forgetLimits),
-    changeBudget: (act) => admin.changeBudget(act).finally(forgetLimits),
+    changeBudget: (action) => admin.changeBudget(action).finally(forgetLimits),
   };
 }
 

@@ -141,7 +141,7 @@ export class Publisher {
     if (this.#loaded === undefined) return undefined;
     try {
       const valid = this.#reader.read(this.#loaded.documents);
-      const documents = sortDocuments([...valid, ...this.#keptDocuments(this.#loaded.kept, valid)]);
+      const documents = sortDocuments([...valid, ...this.#savedDocuments(this.#loaded.kept, valid)]);
       return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
       this.#options.log.error('the policies cannot be published', { error });
@@ -150,7 +150,7 @@ export class Publisher {
   }
 
   /** The active documents that stay active while their newer versions are invalid. This version may not read them. */
-  #keptDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
+  #savedDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
     if (kept.length === 0 || this.#registry.kind !== 'current') return [];
     const named = new Set(kept === 'others' ? valid.map(({ policy }) => policy) : kept);
     return this.#registry.policies.documents

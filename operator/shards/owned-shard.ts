@@ -1,7 +1,7 @@
 // One shard at its owner. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar streams.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
@@ -26,7 +26,7 @@ import { type Ownership, UseTable } from './use-table.ts';
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;
   /** True if the owner may lease shares, because every replica supports them. */
-  readonly spreads: boolean;
+  readonly supportsShares: boolean;
   readonly budgetShares: BudgetShares | undefined;
   readonly clock: Clock;
   readonly log: Log;
@@ -49,7 +49,7 @@ export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 const RETRY_MS = 1_000;
 
 /** How often a budget change checks whether sidecars have returned their shares, and whether it is saved. */
-const ACT_POLL_MS = 20;
+const ACTION_POLL_MS = 20;
 
 /** The most reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
@@ -142,7 +142,7 @@ export class OwnedShard {
    * Resolves once the change is saved. The outcome is `pending` if this replica cannot apply it now, or save it in
    * time.
    */
-  async changeBudget(act: BudgetAct): Promise<BudgetResult> {
+  async changeBudget(action: BudgetAction): Promise<BudgetResult> {
     const { clock } = this.#options;
     const startMs = clock.nowMs();
     let result: BudgetResult = { outcome: 'pending' };
@@ -151,13 +151,13 @@ export class OwnedShard {
       if (result.outcome === 'pending') {
         // Its period may have ended a moment ago.
         this.#owner.wake(nowMs, wallMs);
-        result = this.#owner.changeBudget(act, nowMs < startMs + SLOW_RECALL_MS, nowMs);
+        result = this.#owner.changeBudget(action, nowMs < startMs + SLOW_RECALL_MS, nowMs);
         this.#flushSoon();
       }
-      if (isDone(result) ? this.#owner.isBudgetSaved(act.bucket, nowMs) : result.outcome !== 'pending')
+      if (isDone(result) ? this.#owner.isBudgetSaved(action.bucket, nowMs) : result.outcome !== 'pending')
         return result;
       if (nowMs > startMs + 2 * SLOW_RECALL_MS) break;
-      await pause(ACT_POLL_MS, undefined, { ref: false });
+      await pause(ACTION_POLL_MS, undefined, { ref: false });
     }
     return { outcome: 'pending' };
   }
@@ -204,8 +204,9 @@ export class OwnedShard {
   }
 
   async #load(): Promise<void> {
-    const { clock, findSidecars, shard, epoch, spreads, budgetShares, bucketsElsewhere } = this.#options;
-    const settings = { supportsShares: spreads, budgetShares, bucketsElsewhere };
+    const { clock, findSidecars, shard, epoch, supportsShares, budgetShares, bucketsElsewhere } =
+      this.#options;
+    const settings = { supportsShares, budgetShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
         const [use, expected, heldShares] = await Promise.all([

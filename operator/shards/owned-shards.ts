@@ -13,7 +13,10 @@ import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
-export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
+export type OwnedShardsOptions = Omit<
+  OwnedShardOptions,
+  'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere'
+>;
 
 /** The active policies, parsed. */
 type Planned = {
@@ -85,14 +88,14 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shard);
   }
 
-  /** Starts to serve a shard. `spreads`: the owner may lease shares. */
-  won(shard: number, epoch: number, spreads: boolean): void {
+  /** Starts to serve a shard. `supportsShares`: the owner may lease shares. */
+  won(shard: number, epoch: number, supportsShares: boolean): void {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
       return buckets;
     };
-    const owned = new OwnedShard({ ...this.#options, shard, epoch, spreads, bucketsElsewhere });
+    const owned = new OwnedShard({ ...this.#options, shard, epoch, supportsShares, bucketsElsewhere });
     this.#shards.set(shard, owned);
     this.#applyTo(owned, shard);
   }

@@ -1,7 +1,7 @@
 // Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
 // stops.
 
-import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
+import { type Quarantine, toQuarantineAction } from '../../core/runaway/quarantine.ts';
 import { activeAt, isSameTarget } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -37,16 +37,16 @@ export class QuarantineRecorder {
   }
 
   async #store(namespace: string, quarantine: Quarantine): Promise<void> {
-    const act = toQuarantineAct(quarantine, namespace, this.#clock.wallMs());
-    const active = activeAt(await this.#register.stops(), act.atMs);
+    const action = toQuarantineAction(quarantine, namespace, this.#clock.wallMs());
+    const active = activeAt(await this.#register.stops(), action.atMs);
     const own = active.filter(({ target }) => target.runaway !== undefined && target.namespace === namespace);
     if (active.length >= MAX_STOPS / 2 || own.length >= MAX_OF_NAMESPACE) return;
-    if (own.some(({ target }) => isSameTarget(target, act.target))) return;
-    await this.#register.act(act);
+    if (own.some(({ target }) => isSameTarget(target, action.target))) return;
+    await this.#register.act(action);
     this.#log.warn('stops have changed', {
-      command: act.kind,
-      name: act.by,
-      value: JSON.stringify(act.target),
+      command: action.kind,
+      name: action.by,
+      value: JSON.stringify(action.target),
     });
   }
 }

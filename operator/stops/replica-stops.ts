@@ -3,12 +3,12 @@
 // Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
 // stop hold everywhere without etcd. It writes the stop as soon as there is room.
 
-import { activeAt, applyAct, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
+import { activeAt, applyAction, isSameTarget, type StopAction } from '../../core/stop/stop-act.ts';
 import { NO_STOPS, type StopList } from '../../core/stop/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { Store } from '../store/store.ts';
-import { type ActOutcome, MAX_STOPS, StopRegister } from './stop-register.ts';
+import { type ActionOutcome, MAX_STOPS, StopRegister } from './stop-register.ts';
 
 const RETRY_MS = 1_000;
 
@@ -16,7 +16,7 @@ export class ReplicaStops {
   readonly #register: StopRegister;
   readonly #clock: Pick<Clock, 'wallMs'>;
   #stored = NO_STOPS;
-  #unsaved: readonly StopAct[] = [];
+  #unsaved: readonly StopAction[] = [];
   /** The revision of the last list that was made here; 0 once etcd has a later one. */
   #revision = 0;
   #changed: ((list: StopList) => void) | undefined;
@@ -45,40 +45,40 @@ export class ReplicaStops {
   }
 
   /** See `StopRegister.history`. */
-  history(): Promise<StopAct[]> {
+  history(): Promise<StopAction[]> {
     return this.#register.history();
   }
 
   /** Like `StopRegister.stops`, with the unsaved ones. */
-  async stops(): Promise<readonly StopAct[]> {
+  async stops(): Promise<readonly StopAction[]> {
     const stored = await this.#register.stops();
-    return this.#unsaved.reduce(applyAct, stored);
+    return this.#unsaved.reduce(applyAction, stored);
   }
 
   /** True if the stop of this target is not in etcd yet. */
-  isUnsaved({ target }: Pick<StopAct, 'target'>): boolean {
+  isUnsaved({ target }: Pick<StopAction, 'target'>): boolean {
     return this.#unsaved.some((stop) => isSameTarget(stop.target, target));
   }
 
   /** Like `StopRegister.act`. If etcd is full, a stop holds all the same. */
-  async act(given: StopAct): Promise<ActOutcome> {
-    const act = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+  async act(given: StopAction): Promise<ActionOutcome> {
+    const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
     try {
-      const outcome = await this.#register.act(act);
-      if (outcome === 'full' || !this.isUnsaved(act)) return outcome;
+      const outcome = await this.#register.act(action);
+      if (outcome === 'full' || !this.isUnsaved(action)) return outcome;
       // The act replaces the unsaved one. A stop stays among them until the watch shows it.
-      this.#unsaved = applyAct(this.#unsaved, act).filter((stop) => !isStored(stop, this.#stored));
+      this.#unsaved = applyAction(this.#unsaved, action).filter((stop) => !isStored(stop, this.#stored));
       this.#publish();
       return 'done';
     } catch (error) {
-      if (act.kind !== 'stop' || toProblem(error).code !== 'EXHAUSTED') throw error;
-      return this.#keepUnsaved(act);
+      if (action.kind !== 'stop' || toProblem(error).code !== 'EXHAUSTED') throw error;
+      return this.#keepUnsaved(action);
     }
   }
 
-  #keepUnsaved(stop: StopAct): ActOutcome {
+  #keepUnsaved(stop: StopAction): ActionOutcome {
     if (isStored(stop, this.#stored) && !this.isUnsaved(stop)) return 'done';
-    const unsaved = applyAct(this.#unsaved, stop);
+    const unsaved = applyAction(this.#unsaved, stop);
     if (unsaved.length > MAX_STOPS) return 'full';
     this.#unsaved = unsaved;
     this.#publish();
@@ -89,7 +89,10 @@ export class ReplicaStops {
   #publish(): void {
     const after = Math.max(this.#revision, this.#stored.revision) + 1;
     this.#revision = Math.max(after, Math.floor(this.#clock.wallMs()));
-    this.#changed?.({ revision: this.#revision, stops: this.#unsaved.reduce(applyAct, this.#stored.stops) });
+    this.#changed?.({
+      revision: this.#revision,
+      stops: this.#unsaved.reduce(applyAction, this.#stored.stops),
+    });
   }
 
   async #save(): Promise<void> {
@@ -103,7 +106,7 @@ export class ReplicaStops {
 }
 
 /** Ends are stored in whole seconds, rounded up. */
-function isStored({ target, untilMs }: StopAct, { stops }: StopList): boolean {
+function isStored({ target, untilMs }: StopAction, { stops }: StopList): boolean {
   const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
   return stops.some((stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs);
 }

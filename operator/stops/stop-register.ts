@@ -6,12 +6,12 @@
 // Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
 
 import {
-  applyAct,
+  applyAction,
   hasEffect,
   isSameTarget,
-  parseAct,
-  type StopAct,
-  toActData,
+  parseAction,
+  type StopAction,
+  toActionData,
 } from '../../core/stop/stop-act.ts';
 import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stop/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -19,7 +19,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 
 const ACTIVE_KEY = `${KEY_PREFIX}v1/stops/active`;
-const ACTS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
+const ACTIONS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
 
 /**
  * Each call is compared with each stop, and every sidecar gets all stops. The stop of everything does not count here.
@@ -27,7 +27,7 @@ const ACTS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
 export const MAX_STOPS = 256;
 
 /** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
-export type ActOutcome = 'done' | 'unchanged' | 'full';
+export type ActionOutcome = 'done' | 'unchanged' | 'full';
 
 export class StopRegister {
   readonly #store: Store;
@@ -44,13 +44,13 @@ export class StopRegister {
   }
 
   /** Every act, the oldest first. Rejects with the Problems of the store. */
-  async history(): Promise<StopAct[]> {
-    const { entries } = await this.#store.read(ACTS_PREFIX);
-    return entries.flatMap(({ value }) => parseAct(parseJsonMap(value)) ?? []);
+  async history(): Promise<StopAction[]> {
+    const { entries } = await this.#store.read(ACTIONS_PREFIX);
+    return entries.flatMap(({ value }) => parseAction(parseJsonMap(value)) ?? []);
   }
 
   /** The stops that the last act left. Rejects with the Problems of the store. */
-  async stops(): Promise<readonly StopAct[]> {
+  async stops(): Promise<readonly StopAction[]> {
     return toList(await this.#store.read(ACTIVE_KEY)).stops;
   }
 
@@ -58,21 +58,24 @@ export class StopRegister {
    * Applies the act, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
    * then.
    */
-  async act(given: StopAct): Promise<ActOutcome> {
+  async act(given: StopAction): Promise<ActionOutcome> {
     for (;;) {
       const reading = await this.#store.read(ACTIVE_KEY);
       const before = toList(reading);
-      const act = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
-      if (!hasEffect(before.stops, act)) return 'unchanged';
+      const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+      if (!hasEffect(before.stops, action)) return 'unchanged';
       // The revision follows the clock, so that sidecars also accept acts after etcd was restored.
-      const after = { revision: Math.max(before.revision + 1, act.atMs), stops: applyAct(before.stops, act) };
+      const after = {
+        revision: Math.max(before.revision + 1, action.atMs),
+        stops: applyAction(before.stops, action),
+      };
       if (after.stops.filter(({ target }) => !isSameTarget(target, {})).length > MAX_STOPS) return 'full';
-      const actKey = ACTS_PREFIX + String(after.revision).padStart(15, '0');
+      const actionKey = ACTIONS_PREFIX + String(after.revision).padStart(15, '0');
       const { kind } = await this.#store.write(
         [isAsRead(ACTIVE_KEY, reading.entries[0])],
         [
           { kind: 'put', key: ACTIVE_KEY, value: formatStopList(after) },
-          { kind: 'put', key: actKey, value: JSON.stringify(toActData(act)) },
+          { kind: 'put', key: actionKey, value: JSON.stringify(toActionData(action)) },
         ],
       );
       if (kind === 'written') return 'done';

@@ -2,7 +2,7 @@
 
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../core/page/page-api.ts';
-import { ActDialog } from './acts/act-dialog.tsx';
+import { ActionDialog } from './acts/act-dialog.tsx';
 import { Message } from './acts/message.tsx';
 import { SignInView } from './acts/sign-in.tsx';
 import { address } from './data/address.ts';
@@ -45,7 +45,7 @@ function Figures() {
       {agent !== '' && (
         <AgentPanel key={`${agentNamespace}/${agent}`} name={agent} namespace={agentNamespace} />
       )}
-      <ActDialog />
+      <ActionDialog />
     </>
   );
 }

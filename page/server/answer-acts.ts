@@ -6,7 +6,7 @@ import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { requestsOf } from '../../core/page/blocked.ts';
 import { namespaceOfRequest } from '../../core/page/causes.ts';
-import type { ActReply, AnswerRequest } from '../../core/page/page-api.ts';
+import type { ActionReply, AnswerRequest } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
 import { reaches } from '../../core/page/viewer-context.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
@@ -20,7 +20,7 @@ export async function answer(
   acting: Acting,
   id: string,
   { allow, amount }: AnswerRequest,
-): Promise<ActReply> {
+): Promise<ActionReply> {
   const { source, by } = acting;
   const open = findRequests(acting, id, (await source.state()).approvals).filter(
     ({ state }) => state === 'open',
@@ -36,7 +36,7 @@ export async function answer(
   return toReply(acting, outcomes, allow);
 }
 
-function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: boolean): ActReply {
+function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: boolean): ActionReply {
   const done = outcomes.flatMap((each) => (each.outcome === 'done' ? [each.approval] : []));
   const [first] = done;
   if (first === undefined) throw toFailure(acting, outcomes[0]);
@@ -54,7 +54,7 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
 }
 
 /** Takes back what is unspent of the amounts that these answers gave. */
-export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActReply> {
+export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActionReply> {
   const wanted = new Set(ids);
   const gifts = (await acting.source.acts()).answers
     .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace))

@@ -5,7 +5,7 @@ import { type BudgetChange, type BudgetFailure, isDone } from '../../core/extra/
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { describeKey } from '../../core/page/activity.ts';
-import type { ActReply } from '../../core/page/page-api.ts';
+import type { ActionReply } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
@@ -35,7 +35,7 @@ export async function allowMore(
   acting: Acting,
   limit: ShownLimit | undefined,
   units: number,
-): Promise<ActReply> {
+): Promise<ActionReply> {
   if (limit === undefined) throw new Problem('NOT_FOUND', 'There is no such limit any more.');
   const { policy, name, key, unit, period } = limit.row;
   checkRight(acting, namespaceOfPolicy(policy));
@@ -55,7 +55,7 @@ export async function allowMore(
 }
 
 /** Takes back the unspent part of each amount. All must have the same unit. */
-export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActReply> {
+export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActionReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting, namespace);
   let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];

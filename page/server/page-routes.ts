@@ -1,7 +1,7 @@
 // The routes under /v1/page/. Each authenticates the viewer, then reads or acts within the viewer's rights.
 
 import type { IncomingMessage } from 'node:http';
-import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
+import type { ActionReply, SessionReply } from '../../core/page/page-api.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -42,7 +42,7 @@ const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => P
   ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],
 ]);
 
-const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) => Promise<ActReply>>([
+const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) => Promise<ActionReply>>([
   ['POST answers/', (acting, body, { id }) => answer(acting, id, parseAnswer(body))],
   ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.context.wallMs))],
   ['DELETE stops/', (acting, _, { id }) => resume(acting, id)],
@@ -72,7 +72,7 @@ export class PageRoutes {
     if (request.method !== 'GET') checkOrigin(request);
     if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
     const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
-    if (view === undefined) return this.#act(request, route, asked);
+    if (view === undefined) return this.#action(request, route, asked);
     const viewer = await access.viewer(request);
     if ('status' in viewer) return toProblemReply(viewer);
     const context = parseContext(viewer, query, clock.wallMs());
@@ -81,10 +81,10 @@ export class PageRoutes {
     );
   }
 
-  async #act(request: IncomingMessage, route: string, asked: RouteRequest): Promise<PageReply> {
+  async #action(request: IncomingMessage, route: string, asked: RouteRequest): Promise<PageReply> {
     const { access, source, clock } = this.#parts;
-    const act = ACTS.get(`${request.method} ${route}`);
-    if (act === undefined) throw toUnknownRoute();
+    const action = ACTS.get(`${request.method} ${route}`);
+    if (action === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
     // Reject read-only viewers early: every act, even a failed one, queues behind the others and clears the caches.
@@ -94,7 +94,7 @@ export class PageRoutes {
     const done = this.#lastAct
       .then(() => {
         const context = parseContext(actor, asked.query, clock.wallMs());
-        return act({ source, context, by: toPageAuthor(actor.name) }, body, asked);
+        return action({ source, context, by: toPageAuthor(actor.name) }, body, asked);
       })
       .finally(() => {
         this.#views.forget();
@@ -124,7 +124,7 @@ export class PageRoutes {
     if (isPost && typeof token !== 'string') throw new Problem('INVALID', '"token" must be a text.');
     const cookie = await access.signIn(request, isPost ? String(token) : undefined);
     if (typeof cookie !== 'string') return toProblemReply(cookie);
-    const reply: ActReply = { message: isPost ? 'Signed in.' : 'Signed out.', undo: null };
+    const reply: ActionReply = { message: isPost ? 'Signed in.' : 'Signed out.', undo: null };
     return toJsonReply(reply, { 'set-cookie': cookie });
   }
 }
@@ -133,7 +133,11 @@ export function toUnknownRoute(): Problem {
   return new Problem('NOT_FOUND', 'There is no such route: docs/page.md lists them.');
 }
 
-async function addExtra(acting: Acting, { limit, amount }: Body, { views }: RouteRequest): Promise<ActReply> {
+async function addExtra(
+  acting: Acting,
+  { limit, amount }: Body,
+  { views }: RouteRequest,
+): Promise<ActionReply> {
   const units = parseSteps(amount);
   const { limits } = await views.scene(acting.context);
   return allowMore(
@@ -143,7 +147,7 @@ async function addExtra(acting: Acting, { limit, amount }: Body, { views }: Rout
   );
 }
 
-async function undo(acting: Acting, body: Body): Promise<ActReply> {
+async function undo(acting: Acting, body: Body): Promise<ActionReply> {
   const token = parseUndoToken(body.undo);
   if (token.of === 'answers') return undoAnswers(acting, token.ids);
   if (token.of === 'extra') return takeBack(acting, [token]);

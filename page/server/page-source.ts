@@ -2,11 +2,11 @@
 
 import type { Admin } from '../../admin/admin.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { PageState, PastActs } from '../../core/page/page-source.ts';
+import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 
 /** Checks no rights; the page does that. Each method rejects with a Problem if its store is unavailable. */
 export interface PageSource extends Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'changeBudget'> {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
-  acts(): Promise<PastActs>;
+  acts(): Promise<ActionHistory>;
 }

@@ -1,7 +1,7 @@
 // Builds the page's views from its source. Shared data is read at most once a second, however many pages are open.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { toActRows } from '../../core/page/activity.ts';
+import { toActionRows } from '../../core/page/activity.ts';
 import { toAgentView } from '../../core/page/agent-view.ts';
 import { type Days, daysAt } from '../../core/page/days.ts';
 import { forecastRest } from '../../core/page/forecast.ts';
@@ -14,7 +14,7 @@ import type {
   Overview,
   RowsReply,
 } from '../../core/page/page-api.ts';
-import type { PageState, PastActs } from '../../core/page/page-source.ts';
+import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 import { Scene } from '../../core/page/scene.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
 import { UseTrend } from '../../core/page/use-trend.ts';
@@ -52,7 +52,7 @@ export class PageViews {
   readonly #spend: SpendReader;
   readonly #trend = new UseTrend();
   readonly #state = new AsyncCache<PageState>(1);
-  readonly #acts = new AsyncCache<PastActs>(1);
+  readonly #acts = new AsyncCache<ActionHistory>(1);
   readonly #scenes = new AsyncCache<Scene>(16);
   readonly #days = new AsyncCache<Days>(64);
   readonly #forecasts = new AsyncCache<Forecast | null>(256);
@@ -106,7 +106,7 @@ export class PageViews {
     const [scene, days, past] = await Promise.all([
       this.scene(context),
       this.#daysOf(context),
-      this.#pastActs(),
+      this.#earlierActions(),
     ]);
     const tallies = await this.#spend.tallies({ reach: context.shown, agent: name }, 'agent', days);
     const running = [...scene.agents.values()].filter(({ agent }) => agent === name);
@@ -133,11 +133,11 @@ export class PageViews {
   }
 
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
-    const { rows, total } = toActRows(await this.#pastActs(), context, { offset, count: PAGE_ROWS });
+    const { rows, total } = toActionRows(await this.#earlierActions(), context, { offset, count: PAGE_ROWS });
     return { acts: rows, after: toAfter(offset, total) };
   }
 
-  #pastActs(): Promise<PastActs> {
+  #earlierActions(): Promise<ActionHistory> {
     return this.#acts.get('', cachedFor(this.#clock), () => this.#source.acts());
   }
 

@@ -2,7 +2,7 @@
 // read it.
 
 import { isMap } from '../../core/common/plain-value.ts';
-import { ACT_ID } from '../../core/extra/budget-act.ts';
+import { ACTION_ID } from '../../core/extra/budget-act.ts';
 import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -38,5 +38,5 @@ function decode(token: unknown): Readonly<Record<string, unknown>> {
 }
 
 function isId(id: unknown): id is string {
-  return typeof id === 'string' && ACT_ID.test(id);
+  return typeof id === 'string' && ACTION_ID.test(id);
 }

@@ -96,7 +96,7 @@ export class NewsReader {
 
   end(data: Buffer): void {
     this.push(data);
-    if (this.#events === undefined) this.#readKept();
+    if (this.#events === undefined) this.#readSaved();
     else if (this.#events.flush()) this.#readEvent(this.#events);
   }
 
@@ -107,11 +107,11 @@ export class NewsReader {
   }
 
   #readEvent({ isLong, bytes, start, end }: SseEvents): void {
-    if (isLong) this.#readKept();
+    if (isLong) this.#readSaved();
     else this.#read(bytes, start, end);
   }
 
-  #readKept(): void {
+  #readSaved(): void {
     const message = Buffer.concat(this.#pieces.splice(0));
     this.#bytes = 0;
     this.#read(message, 0, message.length);

@@ -12,7 +12,7 @@ import type { ReservationId } from '../../core/chain/engine.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import { type FinalDecision, isFinal, type Preview } from '../../core/decide/decision.ts';
 import { bucketIdOf, toPayerCall } from '../../core/decide/payer-call.ts';
-import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
@@ -28,8 +28,8 @@ import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
-/** `spreads`: lease shares of shared limits instead of reserving each call (docs/adr/0021-local-shares.md). */
-export type GovernorBounds = DeciderBounds & { readonly spreads?: boolean };
+/** `supportsShares`: lease shares of shared limits instead of reserving each call (docs/adr/0021-local-shares.md). */
+export type GovernorBounds = DeciderBounds & { readonly supportsShares?: boolean };
 
 /** What a governor is connected to. `shared` is required if a policy has limits that several sidecars share. */
 type GovernorPorts = UseStorage & { readonly shared?: SharedLimits | undefined };
@@ -64,7 +64,7 @@ export class Governor {
   constructor(bounds: GovernorBounds, clock: Clock, ports: GovernorPorts = {}) {
     this.#clock = clock;
     this.#owners = ports.shared;
-    this.#decider = new Decider(bounds, pastOf(ports), bounds.spreads ? SidecarShares : undefined);
+    this.#decider = new Decider(bounds, pastOf(ports), bounds.supportsShares ? SidecarShares : undefined);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
     this.#persistence = new UsePersistence(clocked, ports);
@@ -184,11 +184,11 @@ export class Governor {
   }
 
   /** Changes a local budget and saves it. Held calls that fit now are decided before this returns. */
-  changeBudget(act: BudgetAct): BudgetResult {
+  changeBudget(action: BudgetAction): BudgetResult {
     const { budgets } = this.#decider;
-    const result = this.#persistence.locked(() => budgets.change(act, this.#now()));
+    const result = this.#persistence.locked(() => budgets.change(action, this.#now()));
     this.#persistence.save();
-    const isSaved = !isDone(result) || budgets.isSaved(act.bucket, this.#now());
+    const isSaved = !isDone(result) || budgets.isSaved(action.bucket, this.#now());
     this.#waiting.wakeIfHeld();
     return isSaved ? result : { outcome: 'pending' };
   }

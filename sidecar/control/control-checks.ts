@@ -8,33 +8,33 @@ import type { ReplicaCounts } from './link/control-link.ts';
 import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 
 /** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
-export type KeptStart = { readonly file: string; readonly revision: number };
+export type SavedStart = { readonly file: string; readonly revision: number };
 
 /**
- * Checks the connections to the replicas. `revision` is that of the active policies, or 0 before the first. `kept` is
+ * Checks the connections to the replicas. `revision` is that of the active policies, or 0 before the first. `saved` is
  * undefined if policies do not persist across restarts.
  */
 export function checkReplicas(
   { connected, lost, foreign }: ReplicaCounts,
   revision: number,
-  kept: KeptStart | undefined,
+  saved: SavedStart | undefined,
 ): ReadinessCheck {
   if (foreign > 0) {
     const way =
-      kept === undefined
+      saved === undefined
         ? 'restart the sidecar to switch to it'
-        : `to switch to it, delete ${kept.file} and restart the sidecar, or replace its pod`;
+        : `to switch to it, delete ${saved.file} and restart the sidecar, or replace its pod`;
     const detail = `${foreign} of ${connected + lost + foreign} control replicas use another registry and are ignored: ${way}.`;
     return report('control', false, detail);
   }
   if (connected > 0)
     return report('control', true, `${connected} of ${connected + lost} control replicas are connected.`);
-  return report('control', false, `No control replica is connected: ${effectOf(revision, kept)}.`);
+  return report('control', false, `No control replica is connected: ${effectOf(revision, saved)}.`);
 }
 
-function effectOf(revision: number, kept: KeptStart | undefined): string {
+function effectOf(revision: number, saved: SavedStart | undefined): string {
   if (revision === 0) return 'the log says why';
-  return revision === kept?.revision
+  return revision === saved?.revision
     ? 'the policies that were kept from an earlier start are active'
     : 'policies stay as they are';
 }

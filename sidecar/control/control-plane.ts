@@ -8,7 +8,7 @@ import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -36,8 +36,8 @@ import type { Hello } from './link/replica-stream.ts';
 import { OwnerClient } from './reserve/owner-client.ts';
 import { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve/reserve-outcome.ts';
-import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
-import { KeptShareFile } from './state/kept-shares.ts';
+import { SavedPolicies, type SavedRevision } from './state/kept-policies.ts';
+import { SavedShareFile } from './state/kept-shares.ts';
 import { TrafficReporter } from './traffic-reporter.ts';
 import { UsageReporter } from './usage-reporter.ts';
 
@@ -51,7 +51,7 @@ export type ControlPlaneOptions = {
   readonly log: Log;
   readonly metrics: Metrics;
   /** Called with all stops whenever they change. The first call comes before any policies. */
-  stopsChanged(stops: readonly StopAct[]): void;
+  stopsChanged(stops: readonly StopAction[]): void;
 };
 
 /** What this client needs from the governor. */
@@ -82,11 +82,11 @@ export class ControlPlane {
   #governor: PolicyConsumer | undefined;
   #policies: ControlPolicies | undefined;
   /** Undefined if nothing persists across restarts. */
-  readonly #kept: KeptPolicies | undefined;
-  readonly #keptShares: KeptShareFile | undefined;
+  readonly #saved: SavedPolicies | undefined;
+  readonly #savedShares: SavedShareFile | undefined;
   readonly #stops: ControlStops;
   /** The revision of the saved policies that this process started with; 0 for none. */
-  #keptRevision = 0;
+  #savedRevision = 0;
   #link: ControlLink | undefined;
   #startTimer: NodeJS.Timeout | undefined;
   #lock: InstanceLock | undefined;
@@ -97,8 +97,8 @@ export class ControlPlane {
     this.#options = options;
     const { podState, state } = options.settings;
     const folder = podState ?? state;
-    this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
-    this.#keptShares = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
+    this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, options.log);
+    this.#savedShares = folder === undefined ? undefined : new SavedShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
     this.prices = new ControlPrices(folder, options.log);
@@ -129,8 +129,8 @@ export class ControlPlane {
   /** The checks for `/readyz`. */
   get checks(): readonly ReadinessCheck[] {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
-    const kept = this.#kept && { file: this.#kept.path, revision: this.#keptRevision };
-    const replicas = checkReplicas(this.#replicas, this.#revision, kept);
+    const saved = this.#saved && { file: this.#saved.path, revision: this.#savedRevision };
+    const replicas = checkReplicas(this.#replicas, this.#revision, saved);
     return [replicas, checkNewest(newest, this.#revision), checkOwners(this.#revision, this.#ownerless)];
   }
 
@@ -142,14 +142,14 @@ export class ControlPlane {
     this.#governor = governor;
     const { tenant, pod } = this.#options.workload;
     const { podState, state } = this.#options.settings;
-    const [lock, kept] = await Promise.all([
+    const [lock, saved] = await Promise.all([
       lockInstance(`${tenant}/${pod}`, podState ?? state),
-      this.#kept?.read(),
+      this.#saved?.read(),
     ]);
     this.#lock = lock;
     // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
     // stops.
-    if (kept !== undefined)
+    if (saved !== undefined)
       await Promise.all([this.#stops.resume(), this.sent.resume(), this.prices.resume()]);
     const owners = this.#owners;
     await new Promise<void>((resolve) => {
@@ -159,7 +159,7 @@ export class ControlPlane {
         resolve();
       });
       this.#policies = policies;
-      this.#connect(policies, this.#resume(policies, kept));
+      this.#connect(policies, this.#resume(policies, saved));
       this.#startTimer = setTimeout(() => {
         this.#reportAbsence();
         resolve();
@@ -197,7 +197,7 @@ export class ControlPlane {
     this.#owners.leave();
     await Promise.all([
       this.#link?.close(),
-      this.#kept?.close(),
+      this.#saved?.close(),
       this.#stops.close(),
       this.sent.close(),
       this.prices.close(),
@@ -232,37 +232,37 @@ export class ControlPlane {
   #sharesOf(shard: number): ShareHolder | undefined {
     if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
     const shares = this.#governor.sharesOf(shard);
-    const file = this.#keptShares;
-    if (file !== undefined) shares?.saveWith((kept) => file.write(shard, kept));
+    const file = this.#savedShares;
+    if (file !== undefined) shares?.saveWith((saved) => file.write(shard, saved));
     return shares;
   }
 
   /**
    * Applies the saved policies and shares. Returns the lineage of their registry, or '' if nothing usable was saved.
    */
-  #resume(policies: ControlPolicies, kept: KeptRevision | undefined): string {
-    if (kept === undefined) return '';
-    if (!policies.resume(kept)) {
-      this.#kept?.reportUnusable(new Problem('INVALID', 'this version cannot read some of them'));
+  #resume(policies: ControlPolicies, saved: SavedRevision | undefined): string {
+    if (saved === undefined) return '';
+    if (!policies.resume(saved)) {
+      this.#saved?.reportUnusable(new Problem('INVALID', 'this version cannot read some of them'));
       return '';
     }
-    this.#keptRevision = kept.revision;
-    for (const [shard, shareState] of this.#keptShares?.read() ?? [])
+    this.#savedRevision = saved.revision;
+    for (const [shard, shareState] of this.#savedShares?.read() ?? [])
       this.#sharesOf(shard)?.resume(shareState, this.#options.workload, this.#options.clock.nowMs());
-    return kept.lineage;
+    return saved.lineage;
   }
 
   #reportAbsence(): void {
     const revision = this.#revision;
     const { connected, foreign } = this.#replicas;
-    if (revision > 0 && revision === this.#keptRevision && connected + foreign === 0)
+    if (revision > 0 && revision === this.#savedRevision && connected + foreign === 0)
       this.#options.log.warn('no control replica can be reached: kept policies are active', { revision });
   }
 
   /** Applies received policies, and saves them if they became active. */
   #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): Promise<AppliedPolicies> {
     return policies.take(received, () =>
-      this.#kept?.keep({ ...received, documents: policies.toKept(received), lineage }),
+      this.#saved?.keep({ ...received, documents: policies.toKept(received), lineage }),
     );
   }
 
@@ -273,7 +273,7 @@ export class ControlPlane {
       access: (address) => readAccess(settings, address, control.isEncrypted),
       hello: () => this.#hello(),
       lineage,
-      keptIn: this.#kept?.path,
+      keptIn: this.#saved?.path,
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         stops: (list) => this.#stops.take(list),

@@ -3,19 +3,19 @@
 import { join } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
 import { decompressPrices, type PriceUpdate, parsePriceUpdate } from '../../wire/prices/price-update.ts';
-import { KeptFile } from '../state-file/kept-file.ts';
+import { SavedFile } from '../state-file/kept-file.ts';
 
 export class ControlPrices {
   readonly #log: Log;
   /** Undefined if there is no state directory. */
-  readonly #file: KeptFile | undefined;
+  readonly #file: SavedFile | undefined;
   #activate: (update: PriceUpdate) => void = () => undefined;
   #digest = '';
 
   constructor(folder: string | undefined, log: Log) {
     this.#log = log;
     this.#file =
-      folder === undefined ? undefined : new KeptFile(join(folder, 'control-prices.txt'), 'prices', log);
+      folder === undefined ? undefined : new SavedFile(join(folder, 'control-prices.txt'), 'prices', log);
   }
 
   /** Identifies the active update; '' for none. */

@@ -2,22 +2,22 @@
 // restarts.
 
 import { join } from 'node:path';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import { parseStopList } from '../../core/stop/stop-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { KeptFile } from '../state-file/kept-file.ts';
+import { SavedFile } from '../state-file/kept-file.ts';
 
 export class ControlStops {
-  readonly #changed: (stops: readonly StopAct[]) => void;
+  readonly #changed: (stops: readonly StopAction[]) => void;
   /** Undefined if nothing persists across restarts. */
-  readonly #file: KeptFile | undefined;
+  readonly #file: SavedFile | undefined;
   #revision = -1;
 
-  constructor(folder: string | undefined, log: Log, changed: (stops: readonly StopAct[]) => void) {
+  constructor(folder: string | undefined, log: Log, changed: (stops: readonly StopAction[]) => void) {
     this.#changed = changed;
     this.#file =
-      folder === undefined ? undefined : new KeptFile(join(folder, 'control-stops.json'), 'stops', log);
+      folder === undefined ? undefined : new SavedFile(join(folder, 'control-stops.json'), 'stops', log);
   }
 
   /** Applies the stops that an earlier process saved. An unusable file is logged and ignored. Never rejects. */

@@ -109,7 +109,7 @@ export class Prices {
       (isFree ? ON_OWN_MACHINES : (first.listed?.at(wallMs) ?? second.listed?.at(wallMs))) ??
       this.#guess(served, call, wallMs) ??
       this.#guess(model, call, wallMs) ??
-      this.#untilTold(call, wallMs);
+      this.#untilNotified(call, wallMs);
     if (price !== undefined && seller?.billing !== 'reported' && lacksTier(price, tier))
       this.#logOnce('a service tier has no price and counts as the standard one', served, tier ?? '');
     return price;
@@ -157,9 +157,9 @@ export class Prices {
     return price;
   }
 
-  #untilTold({ seller, unpriced }: PricedCall, wallMs: number): Price | undefined {
-    const isToldLater = seller?.billing === 'reported' || seller?.billing === 'deployment';
-    if (!isToldLater || (unpriced ?? this.#rules.unpriced) === 'deny') return undefined;
+  #untilNotified({ seller, unpriced }: PricedCall, wallMs: number): Price | undefined {
+    const isNotifiedLater = seller?.billing === 'reported' || seller?.billing === 'deployment';
+    if (!isNotifiedLater || (unpriced ?? this.#rules.unpriced) === 'deny') return undefined;
     const { own, listed } = this.#entryOf(FOR_UNKNOWN, undefined);
     const dated = own ?? listed;
     return dated && asGuess(dated, FOR_UNKNOWN).at(wallMs);

@@ -101,9 +101,9 @@ export class AnswerFilter {
   }
 
   /** Starts the next answer, after the calls of the previous one were withheld. */
-  goOn(): void {
+  next(): void {
     this.#incoming = new IncomingAnswer(this.#dialect, this.#maxBytes);
-    this.#rewritten?.goOn();
+    this.#rewritten?.next();
   }
 
   /** The text that ends the body. Call this when all output is taken and no other answer follows. */

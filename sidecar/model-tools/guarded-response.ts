@@ -59,7 +59,7 @@ export class GuardedResponse implements ResponseWriter {
     this.#guard = guard;
     // Deferred, because the governor is in the middle of waking other calls.
     this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
-      queueMicrotask(() => this.#goOn()),
+      queueMicrotask(() => this.#next()),
     );
   }
 
@@ -98,7 +98,7 @@ export class GuardedResponse implements ResponseWriter {
       this.#unsent = this.#guard.isWatching ? '' : undefined;
       this.#beginAnswer(fields);
     } else if (this.#state === 'asking' && isAnswer) {
-      this.#filter.goOn();
+      this.#filter.next();
       this.#beginAnswer(fields);
     } else if (this.#state === 'asking') this.#finish(toBytes(this.#filter.end()));
   }
@@ -145,7 +145,7 @@ export class GuardedResponse implements ResponseWriter {
     this.#state = 'reading';
   }
 
-  #goOn(): void {
+  #next(): void {
     if (this.#state !== 'reading' && this.#state !== 'read') return;
     this.#take(NO_BYTES);
     this.#onDrain?.();

@@ -102,7 +102,7 @@ export class IncomingAnswer {
       this.#assembler.read(parseEvent(framing?.dataOf(frame) ?? '') ?? {});
     this.#unread = '';
     const { answer } = this.#assembler;
-    return this.#bytes > this.#maxBytes ? { ...answer, canGoOn: false } : answer;
+    return this.#bytes > this.#maxBytes ? { ...answer, canContinue: false } : answer;
   }
 
   #keepUnread(text: string): void {

@@ -147,7 +147,11 @@ export class ModelTurn implements ResponseGuard {
     try {
       const answer = latest.assemble();
       const asksAgain =
-        isWhole && isNoneLeft && answer.canGoOn && this.#asksLeft > 0 && !this.#context.admissions.isDraining;
+        isWhole &&
+        isNoneLeft &&
+        answer.canContinue &&
+        this.#asksLeft > 0 &&
+        !this.#context.admissions.isDraining;
       this.#remember(answer, denied, asksAgain);
       if (asksAgain) this.#askAgain(answer, denied);
       return asksAgain;

@@ -40,14 +40,14 @@ export class RewrittenAnswer {
       if (events.every((event) => Object.keys(event).length === 0)) return '';
       this.#awaitsAnswer = false;
       this.#lastFrame = '';
-      this.#rewriter.goOn();
+      this.#rewriter.next();
     }
     this.#lastFrame = lastFrame ?? this.#lastFrame;
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
   /** See `AnswerRewriter.goOn`. If the next answer has no event, the previous one ends the body. */
-  goOn(): void {
+  next(): void {
     this.#awaitsAnswer = true;
   }
 

@@ -11,17 +11,17 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { findProxy } from '../upstream/upstream-table.ts';
 import { toPodRoutes } from './destinations.ts';
 import { OwnConnections } from './own-connections.ts';
-import type { PastWatchOptions } from './past-watch.ts';
+import type { BypassWatchOptions } from './past-watch.ts';
 
 /** What is known once the sidecar listens. */
-type Listening = Pick<PastWatchOptions, 'ownPort'> & {
+type Listening = Pick<BypassWatchOptions, 'ownPort'> & {
   /** Has any call come to this process? */
   readonly hasCalled: () => boolean;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly control: ControlPlane | undefined;
 };
 
-export type OpenedPastWatch = {
+export type OpenedBypassWatch = {
   /** Takes the `User-Agent` of a request. */
   readonly clientSeen: (userAgent: string | undefined) => void;
   start(listening: Listening): Promise<void>;
@@ -32,11 +32,11 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 );
 
 /** Call it before the process opens any connection. Undefined outside a pod. */
-export function openPastWatch(
+export function openBypassWatch(
   settings: Pick<SidecarSettings, 'podState' | 'containers'>,
   { providers, log }: Pick<HostProgram, 'providers' | 'log'>,
   { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
-): OpenedPastWatch | undefined {
+): OpenedBypassWatch | undefined {
   const { podState } = settings;
   if (podState === undefined) return undefined;
   const own = new OwnConnections(clock);
@@ -48,9 +48,9 @@ export function openPastWatch(
   };
   const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
     // These modules take memory, and only a pod needs them.
-    const { PastWatch } = await import('./past-watch.ts');
+    const { BypassWatch } = await import('./past-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
-    const watch = new PastWatch({
+    const watch = new BypassWatch({
       ownPort,
       folder: '/proc/net',
       own,

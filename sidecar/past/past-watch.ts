@@ -10,7 +10,7 @@ import type { TcpEndpoint } from './endpoint.ts';
 import { ForeignConnections, type ForeignOptions } from './foreign-connections.ts';
 import type { Callers, TrafficRecord } from './traffic-record.ts';
 
-export type PastWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPort'> & {
+export type BypassWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPort'> & {
   readonly routes: PodRoutes;
   readonly record: TrafficRecord;
   readonly clock: Clock;
@@ -29,8 +29,8 @@ const LONGEST_PAUSE_MS = 45_000;
 const PAUSE_FACTOR = 100;
 
 /** Nothing is read before `start` or `scan`. */
-export class PastWatch {
-  readonly #options: PastWatchOptions;
+export class BypassWatch {
+  readonly #options: BypassWatchOptions;
   readonly #foreign: ForeignConnections;
   readonly #matcher: AddressMatcher;
   #isVisible = true;
@@ -39,7 +39,7 @@ export class PastWatch {
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  constructor(options: PastWatchOptions) {
+  constructor(options: BypassWatchOptions) {
     const { routes, clock, metrics, record } = options;
     const remotePorts = new Set(routes.destinations.map(({ port }) => port));
     this.#options = options;

@@ -6,7 +6,7 @@ import * as z from 'zod/mini';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../wire/pod-traffic.ts';
-import { KeptFile } from '../state-file/kept-file.ts';
+import { SavedFile } from '../state-file/kept-file.ts';
 import type { JudgedSighting } from './address-matcher.ts';
 
 const FILE = 'pod-traffic.json';
@@ -47,16 +47,16 @@ const WARNINGS = {
 
 /** The sightings of one pod. It logs when a sighting begins and when it expires. */
 export class TrafficRecord {
-  readonly #file: KeptFile;
+  readonly #file: SavedFile;
   readonly #clock: Clock;
   readonly #log: Log;
-  #kept: SavedTraffic;
+  #saved: SavedTraffic;
 
   /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
   static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
-    const file = new KeptFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
+    const file = new SavedFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
     const atMs = clock.wallMs();
-    const kept = await readFile(file.path, 'utf8')
+    const saved = await readFile(file.path, 'utf8')
       .then((text) => SAVED_TRAFFIC.parse(JSON.parse(text)))
       .catch(
         (): SavedTraffic => ({
@@ -68,29 +68,29 @@ export class TrafficRecord {
           sightings: [],
         }),
       );
-    return new TrafficRecord(file, kept, clock, log);
+    return new TrafficRecord(file, saved, clock, log);
   }
 
-  private constructor(file: KeptFile, kept: SavedTraffic, clock: Clock, log: Log) {
+  private constructor(file: SavedFile, saved: SavedTraffic, clock: Clock, log: Log) {
     this.#file = file;
-    this.#kept = kept;
+    this.#saved = saved;
     this.#clock = clock;
     this.#log = log;
   }
 
   /** One for each upstream and certainty, the oldest first. */
   get sightings(): readonly JudgedSighting[] {
-    return this.#kept.sightings;
+    return this.#saved.sightings;
   }
 
   /** The summary for the control plane. */
   get traffic(): PodTraffic {
-    return toTraffic(this.#kept);
+    return toTraffic(this.#saved);
   }
 
   /** Adds the current sightings, and forgets those last seen PAST_MEMORY_MS ago. */
   take(seen: readonly JudgedSighting[], callers: Callers): void {
-    const before = this.#kept;
+    const before = this.#saved;
     const wallMs = this.#clock.wallMs();
     const excused = [...new Set([...before.excused, ...callers.excused])];
     // Earlier sightings are excused too, because a client may connect there before its first call identifies it.
@@ -109,13 +109,13 @@ export class TrafficRecord {
     const hasCalled = before.hasCalled || callers.hasCalled;
     const after = { ...before, hasCalled, excused, sightings: [...sightings.values()] };
     const isSame = JSON.stringify(toTraffic(after)) === JSON.stringify(toTraffic(before));
-    this.#kept = isSame ? after : { ...after, changedAtMs: Math.max(wallMs, before.changedAtMs + 1) };
-    if (!isSame || seen.length > 0) this.#file.keep(JSON.stringify(this.#kept));
+    this.#saved = isSame ? after : { ...after, changedAtMs: Math.max(wallMs, before.changedAtMs + 1) };
+    if (!isSame || seen.length > 0) this.#file.keep(JSON.stringify(this.#saved));
   }
 
   /** Resolves once all is written. Never rejects. */
   close(): Promise<void> {
-    this.#file.keep(JSON.stringify(this.#kept));
+    this.#file.keep(JSON.stringify(this.#saved));
     return this.#file.close();
   }
 }

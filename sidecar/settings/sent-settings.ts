@@ -2,19 +2,21 @@
 
 import { join } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
-import { KeptFile } from '../state-file/kept-file.ts';
+import { SavedFile } from '../state-file/kept-file.ts';
 
 export class SentSettings {
   readonly #log: Log;
   /** Undefined if there is no state directory. */
-  readonly #file: KeptFile | undefined;
+  readonly #file: SavedFile | undefined;
   #activate: (text: string) => void = () => undefined;
   #text = '';
 
   constructor(folder: string | undefined, log: Log) {
     this.#log = log;
     this.#file =
-      folder === undefined ? undefined : new KeptFile(join(folder, 'control-settings.json'), 'settings', log);
+      folder === undefined
+        ? undefined
+        : new SavedFile(join(folder, 'control-settings.json'), 'settings', log);
   }
 
   /** `activate` is called with each change; '' means no settings. It throws if it cannot use the text. */

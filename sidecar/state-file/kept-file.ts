@@ -5,7 +5,7 @@ import type { Log } from '../../runtime/log.ts';
 import { isMissing, replaceFile } from './replace-file.ts';
 
 /** Only one process may use the file's folder. */
-export class KeptFile {
+export class SavedFile {
   readonly path: string;
   readonly #what: string;
   readonly #log: Log;

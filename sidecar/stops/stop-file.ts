@@ -8,7 +8,7 @@ import type { Stats } from 'node:fs';
 import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashString } from '../../core/common/hash-string.ts';
-import { applyAct, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import { applyAction, parseAction, type StopAction, toActionData } from '../../core/stop/stop-act.ts';
 import type { Log } from '../../runtime/log.ts';
 import { isOutOfSpace } from '../state-file/full-disk.ts';
 import { appendLines, parseJsonLines } from '../state-file/json-lines.ts';
@@ -33,15 +33,15 @@ export class StopFile {
   /**
    * Every act, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
    */
-  async read(): Promise<StopAct[]> {
+  async read(): Promise<StopAction[]> {
     const { saved, unsaved } = await this.#texts();
-    return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAct(value) ?? []);
+    return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAction(value) ?? []);
   }
 
   /** Resolves to where the act is now. On the disk it is durable. Rejects with the system's error. */
-  async append(act: StopAct): Promise<'disk' | 'memory'> {
+  async append(action: StopAction): Promise<'disk' | 'memory'> {
     const { saved, unsaved } = await this.#texts();
-    const line = `${JSON.stringify(toActData(act))}\n`;
+    const line = `${JSON.stringify(toActionData(action))}\n`;
     // A crash or an editor may have left a line open.
     const start = /[^\n]/.test(saved.slice(-1)) ? '\n' : '';
     try {
@@ -58,7 +58,10 @@ export class StopFile {
    * Calls `changed` with all acts before it resolves, and whenever the file changes. While the file is unreadable the
    * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
    */
-  async watch(changed: (acts: readonly StopAct[]) => void, log: Pick<Log, 'warn'>): Promise<() => void> {
+  async watch(
+    changed: (actions: readonly StopAction[]) => void,
+    log: Pick<Log, 'warn'>,
+  ): Promise<() => void> {
     let version = versionOf(undefined, undefined);
     let isFailing = false;
     let isWatching = true;
@@ -112,8 +115,8 @@ function versionOf(...files: readonly (Stats | undefined)[]): string {
 }
 
 /** The stops that remain after these acts. Some may have expired since the last act. */
-export function replay(acts: readonly StopAct[]): StopAct[] {
-  return acts.reduce(applyAct, []);
+export function replay(actions: readonly StopAction[]): StopAction[] {
+  return actions.reduce(applyAction, []);
 }
 
 function orWhenMissing<T>(value: T): (error: unknown) => T {

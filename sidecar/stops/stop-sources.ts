@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
-import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
+import { type Quarantine, toQuarantineAction } from '../../core/runaway/quarantine.ts';
 import { GuardedStops } from '../../core/stop/guarded-stops.ts';
-import { activeAt, applyAct, hasEffect, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
+import { activeAt, applyAction, hasEffect, isSameTarget, type StopAction } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -30,11 +30,11 @@ export class StopSources {
   readonly #parts: StopParts;
   readonly #control: Control | undefined;
   /** The quarantines that this process started, including lifted ones. */
-  #quarantines: readonly StopAct[] = [];
+  #quarantines: readonly StopAction[] = [];
   /** The quarantines that neither the stop file nor the control plane has confirmed. */
-  #unconfirmed: readonly StopAct[] = [];
-  readonly #acts = new Map<StopSource, readonly StopAct[]>();
-  #inFile: readonly StopAct[] = [];
+  #unconfirmed: readonly StopAction[] = [];
+  readonly #actions = new Map<StopSource, readonly StopAction[]>();
+  #inFile: readonly StopAction[] = [];
   /** This machine's stops, if lifting one needs the confirmation code. */
   #guarded: GuardedStops | undefined;
 
@@ -46,8 +46,8 @@ export class StopSources {
   }
 
   /** The stops from commands and the quarantines, but not the stops from policies. Some may have expired. */
-  get acts(): readonly StopAct[] {
-    return [...this.#unconfirmed, ...[...this.#acts.values()].flat()];
+  get acts(): readonly StopAction[] {
+    return [...this.#unconfirmed, ...[...this.#actions.values()].flat()];
   }
 
   /** Whether there is room for one more quarantine. */
@@ -62,17 +62,17 @@ export class StopSources {
    */
   quarantine(quarantine: Quarantine): Stop {
     const { workload, recordFolder, log } = this.#parts;
-    const act = toQuarantineAct(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
-    this.#quarantines = [...activeAt(this.#quarantines, act.atMs), act];
-    this.#unconfirmed = [...activeAt(this.#unconfirmed, act.atMs), act];
+    const action = toQuarantineAction(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
+    this.#quarantines = [...activeAt(this.#quarantines, action.atMs), action];
+    this.#unconfirmed = [...activeAt(this.#unconfirmed, action.atMs), action];
     this.#active.setStops('runaways', this.#unconfirmed);
     if (this.#control !== undefined) this.#control.quarantine(quarantine);
-    else if (recordFolder === undefined) this.#applyUnsaved(act);
+    else if (recordFolder === undefined) this.#applyUnsaved(action);
     else
       new StopFile(recordFolder)
-        .append(act)
+        .append(action)
         .catch((error) => log.warn('a quarantine cannot be stored: it lasts until its end', { error }));
-    return act;
+    return action;
   }
 
   /** The command that lifts the quarantine of this id. */
@@ -88,27 +88,27 @@ export class StopSources {
   async watchMachine(lifecycle: Lifecycle): Promise<void> {
     const { stopFolder, log, confirmation } = this.#parts;
     if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).watch((acts) => this.#takeFile(acts), log);
+    const end = await new StopFile(stopFolder).watch((actions) => this.#takeFile(actions), log);
     if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
     lifecycle.onStop('stops', end, 0);
   }
 
   /** The active stops that a line in the file cannot lift here. */
-  async listGuarded(): Promise<StopAct[]> {
+  async listGuarded(): Promise<StopAction[]> {
     await this.#readFile();
-    const guarded = this.#guarded === undefined ? [] : (this.#acts.get('machine') ?? []);
+    const guarded = this.#guarded === undefined ? [] : (this.#actions.get('machine') ?? []);
     return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs());
   }
 
   /** Lifts the one of them that has this target. A person must have confirmed it. */
-  liftGuarded(act: StopAct): void {
-    this.#applyUnsaved({ ...act, kind: 'resume' });
-    this.#guarded?.lift(act.target);
+  liftGuarded(action: StopAction): void {
+    this.#applyUnsaved({ ...action, kind: 'resume' });
+    this.#guarded?.lift(action.target);
     this.#takeFile(this.#inFile);
   }
 
   /** Every act in the stop file as last read, oldest first. */
-  get machineActs(): readonly StopAct[] {
+  get machineActs(): readonly StopAction[] {
     return this.#inFile;
   }
 
@@ -116,25 +116,28 @@ export class StopSources {
    * Stores an act that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
    * system's error. A process that saves nothing writes only to lift a stop that is in the file.
    */
-  async actConfirmed(act: StopAct): Promise<void> {
+  async actConfirmed(action: StopAction): Promise<void> {
     const { stopFolder, recordFolder } = this.#parts;
     if (stopFolder === undefined)
       throw new Problem('UNAVAILABLE', 'There is no state folder for stops: set HOME or XDG_STATE_HOME.');
     const file = new StopFile(stopFolder);
-    if (recordFolder === undefined) this.#applyUnsaved(act);
-    if (recordFolder !== undefined || (act.kind === 'resume' && hasEffect(replay(await file.read()), act)))
-      await file.append(act);
+    if (recordFolder === undefined) this.#applyUnsaved(action);
+    if (
+      recordFolder !== undefined ||
+      (action.kind === 'resume' && hasEffect(replay(await file.read()), action))
+    )
+      await file.append(action);
     await this.#readFile();
-    if (act.kind === 'resume') this.#guarded?.lift(act.target);
+    if (action.kind === 'resume') this.#guarded?.lift(action.target);
     this.#takeFile(this.#inFile);
   }
 
-  get #unsaved(): readonly StopAct[] {
-    return this.#acts.get('unsaved') ?? [];
+  get #unsaved(): readonly StopAction[] {
+    return this.#actions.get('unsaved') ?? [];
   }
 
-  #applyUnsaved(act: StopAct): void {
-    this.setActs('unsaved', applyAct(this.#unsaved, act));
+  #applyUnsaved(action: StopAction): void {
+    this.setActions('unsaved', applyAction(this.#unsaved, action));
   }
 
   /**
@@ -146,20 +149,24 @@ export class StopSources {
       this.#takeFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
   }
 
-  #takeFile(acts: readonly StopAct[]): void {
-    this.#inFile = acts;
-    this.#guarded?.follow(acts);
-    this.setActs('machine', this.#guarded?.stops.filter((stop) => this.#appliesHere(stop)) ?? replay(acts));
+  #takeFile(actions: readonly StopAction[]): void {
+    this.#inFile = actions;
+    this.#guarded?.follow(actions);
+    this.setActions(
+      'machine',
+      this.#guarded?.stops.filter((stop) => this.#appliesHere(stop)) ?? replay(actions),
+    );
     // A quarantine may have been stored and lifted between two polls.
     this.#confirm((own) =>
-      acts.some(
-        (act) => isSameTarget(act.target, own.target) && act.untilMs >= own.untilMs && act.kind === 'stop',
+      actions.some(
+        (action) =>
+          isSameTarget(action.target, own.target) && action.untilMs >= own.untilMs && action.kind === 'stop',
       ),
     );
   }
 
   /** Whether the stop can match a call of this process. Lifting it should not need the code of an unaffected run. */
-  #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAct): boolean {
+  #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAction): boolean {
     const { tenant, agents } = this.#parts.workload;
     return (
       matchesGlob(namespace, tenant) &&
@@ -168,18 +175,18 @@ export class StopSources {
   }
 
   /** Replaces all stops of one source, and reports each change. Stops for other namespaces are ignored. */
-  setActs(source: StopSource, all: readonly StopAct[]): void {
+  setActions(source: StopSource, all: readonly StopAction[]): void {
     const { workload, onEvent } = this.#parts;
     const wallMs = this.#clock.wallMs();
-    const before = activeAt(this.#acts.get(source) ?? [], wallMs);
+    const before = activeAt(this.#actions.get(source) ?? [], wallMs);
     const now = activeAt(all, wallMs).filter(({ target }) =>
       matchesGlob(target.namespace ?? '*', workload.tenant),
     );
-    this.#acts.set(source, now);
+    this.#actions.set(source, now);
     this.#active.setStops(source, now);
-    const find = (stops: readonly StopAct[], { target }: StopAct): StopAct | undefined =>
+    const find = (stops: readonly StopAction[], { target }: StopAction): StopAction | undefined =>
       stops.find((other) => isSameTarget(other.target, target));
-    const isOwn = (stop: StopAct): boolean => find(this.#unconfirmed, stop) !== undefined;
+    const isOwn = (stop: StopAction): boolean => find(this.#unconfirmed, stop) !== undefined;
     for (const stop of before)
       if (find(now, stop) === undefined) onEvent({ kind: 'stop-changed', stop, isLifted: true });
     for (const stop of now)
@@ -191,7 +198,7 @@ export class StopSources {
   /**
    * Drops the local copy of confirmed quarantines. From now on the stop file or the control plane decides about them.
    */
-  #confirm(isKept: (own: StopAct) => boolean): void {
+  #confirm(isKept: (own: StopAction) => boolean): void {
     if (!this.#unconfirmed.some(isKept)) return;
     this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));
     this.#active.setStops('runaways', this.#unconfirmed);

@@ -1,7 +1,7 @@
 // Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
 // runs.
 
-import type { BudgetAct, BudgetResult } from '../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetResult } from '../../core/extra/budget-act.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/extra/budget-search.ts';
 import type { HistoryRecord } from '../../core/extra/write-off.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -30,14 +30,14 @@ export class OwnBudgets {
   }
 
   /** See `Governor.changeBudget`. */
-  act(act: BudgetAct): BudgetResult {
+  act(action: BudgetAction): BudgetResult {
     const { governor, metrics, log, recordFolder } = this.#options;
-    const result = governor.changeBudget(act);
+    const result = governor.changeBudget(action);
     if (result.outcome !== 'done') return result;
-    metrics.budgetActs.at({ act: act.kind }).add(1);
-    this.#options.onEvent({ kind: 'budget-changed', act, done: result });
+    metrics.budgetActs.at({ act: action.kind }).add(1);
+    this.#options.onEvent({ kind: 'budget-changed', act: action, done: result });
     try {
-      if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act, result }]);
+      if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act: action, result }]);
     } catch (error) {
       log.warn('the history of budgets cannot be written', { error });
     }

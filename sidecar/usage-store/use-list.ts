@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BudgetAct, BudgetRecord, BudgetResult } from '../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetRecord, BudgetResult } from '../../core/extra/budget-act.ts';
 import { changeExtras } from '../../core/extra/change-extras.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
 import { GONE_MS } from './shared-use-store.ts';
@@ -39,24 +39,24 @@ export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): 
 /** Applies these acts to the saved budgets in one transaction. Throws as `listUse` does. */
 export function changeSavedUse(
   directory: string,
-  acts: readonly BudgetAct[],
+  actions: readonly BudgetAction[],
   wallMs: number,
 ): BudgetRecord[] {
   return inOneStep(directory, (opened) => {
     opened.database.exec(OPEN_CALLS);
-    return acts.map((act) => ({ act, result: change(opened, act, wallMs) }));
+    return actions.map((action) => ({ act: action, result: change(opened, action, wallMs) }));
   });
 }
 
-function change({ database, file }: UseDatabase, act: BudgetAct, wallMs: number): BudgetResult {
-  const bucket = [act.bucket.ruleId, act.bucket.kind, JSON.stringify(act.bucket.key)];
+function change({ database, file }: UseDatabase, action: BudgetAction, wallMs: number): BudgetResult {
+  const bucket = [action.bucket.ruleId, action.bucket.kind, JSON.stringify(action.bucket.key)];
   const row = database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`).get(...bucket);
   const record = row && toRecord(row, file);
   if (record === undefined || !isRunning(record, wallMs)) return { outcome: 'unknown' };
   const open = `SELECT total(held) AS held FROM open_call WHERE abs(? - seen_ms) < ${GONE_MS} AND ${OF_BUCKET}`;
   const held = Math.min(record.used, Number(database.prepare(open).get(wallMs, ...bucket)?.held));
   const state = { limit: record.mostAllowed, extras: record.extras, spent: record.used - held, held };
-  const { result, extras } = changeExtras({ ...state, leased: 0, startMs: 0 }, act);
+  const { result, extras } = changeExtras({ ...state, leased: 0, startMs: 0 }, action);
   if (extras !== undefined) database.prepare(UPSERT).run(...toRow({ ...record, extras }));
   return result;
 }

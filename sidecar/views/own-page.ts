@@ -44,7 +44,7 @@ function toSource(page: OwnPageParts): PageSource {
       const cause = `The state folder cannot be used (${error.code}): check its rights and the disk.`;
       throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
     });
-  const readActs = async () => ({
+  const readActions = async () => ({
     stops: await admin.stopHistory(),
     policies: page.edits.all,
     answers: await admin.approvalHistory(),
@@ -68,7 +68,7 @@ function toSource(page: OwnPageParts): PageSource {
         approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
       };
     },
-    acts: () => orProblem(readActs()),
-    stop: (act) => orProblem(admin.stop(act)),
+    acts: () => orProblem(readActions()),
+    stop: (action) => orProblem(admin.stop(action)),
   };
 }

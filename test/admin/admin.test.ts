@@ -4,11 +4,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { adminRoutes } from '../../admin/admin.ts';
 import { adminClient } from '../../admin/client.ts';
 import type { PersonAnswer } from '../../core/approval/approval.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createHealthServer, type PrivateRoutes } from '../../runtime/health-server.ts';
 
-const STOP: StopAct = {
+const STOP: StopAction = {
   kind: 'stop',
   target: { agent: 'a' },
   by: 'ann',
@@ -32,7 +32,7 @@ async function serve(routes: PrivateRoutes): Promise<URL> {
 }
 
 it('inputs and outputs arrive as they were sent', async () => {
-  const stops: StopAct[] = [];
+  const stops: StopAction[] = [];
   const answers: PersonAnswer[] = [];
   const routes = adminRoutes({
     stops: async () => stops,

@@ -63,19 +63,19 @@ it(
     const goneMs = monotonicMs();
     tools.push('users', 'unused');
     const answers: Answer[] = [];
-    const goOn = async (untilMs: number): Promise<void> => {
+    const next = async (untilMs: number): Promise<void> => {
       while (monotonicMs() < untilMs) {
         answers.push(...(await callAll()));
         await pause(1_000);
       }
     };
-    await goOn(goneMs + OUTAGE_MS / 2);
+    await next(goneMs + OUTAGE_MS / 2);
     // Its container restarts, and keeps its policies, fallback allowances and shares.
     const [crashed] = sidecars as [Sidecar];
     await kill(crashed);
     restart(crashed);
     await crashed.running.said('listening');
-    await goOn(goneMs + OUTAGE_MS);
+    await next(goneMs + OUTAGE_MS);
     const backMs = monotonicMs();
     const ready = await Promise.all(
       sidecars.map(({ caller }) => caller.get('http://127.0.0.1:15582/readyz')),

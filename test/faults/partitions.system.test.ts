@@ -31,9 +31,9 @@ it.each([
   ['is not heard by the owner', { hears: true, isHeard: false }],
   ['is cut off from the owner', { hears: false, isHeard: false }],
 ])('a sidecar that %s takes nothing from the others', async (name, { hears, isHeard }) => {
-  const strike = ({ owner: { machine: owner }, busy: { machine: busy }, goesOn }: Parts) => {
+  const strike = ({ owner: { machine: owner }, busy: { machine: busy }, goesOn: continues }: Parts) => {
     const ways = [...(hears ? [] : [[owner, busy] as const]), ...(isHeard ? [] : [[busy, owner] as const])];
-    return Promise.all([cutFor(CUT_MS, ways), goesOn()]);
+    return Promise.all([cutFor(CUT_MS, ways), continues()]);
   };
   await endure(cluster, name.replaceAll(' ', '-'), strike, { recoveryMs: 10_000, isOwnerLost: false });
 });
@@ -45,9 +45,9 @@ it('an owner that is cut off from etcd grants nothing once it may have a success
 
 it('limits are kept while etcd loses its leader', async () => {
   const [leader] = await leaderFirst(cluster.etcd);
-  const strike = async ({ goesOn }: Parts) => {
+  const strike = async ({ goesOn: continues }: Parts) => {
     await leader.kill();
-    await goesOn();
+    await continues();
   };
   await endure(cluster, 'leader', strike, { recoveryMs: 4_000, isOwnerLost: false });
   await leader.restart();

@@ -29,7 +29,7 @@ it.each([
   ['a while', CLAIM_MS],
   ['longer than every time-out', LONG_MS],
 ])('an owner that stalled for %s has a successor, and grants nothing when it wakes', async (_, ms) => {
-  const strike = ({ owner, goesOn }: Parts) => Promise.all([stall(owner, ms), goesOn()]);
+  const strike = ({ owner, goesOn: continues }: Parts) => Promise.all([stall(owner, ms), continues()]);
   await endure(cluster, `owner-${ms}`, strike, { recoveryMs: 5_000, isOwnerLost: true });
 });
 

@@ -86,8 +86,8 @@ function toLines(timeline: Seen[]): string {
   const startOf = (seen?: Seen) =>
     seen && `${String(seen.atMs).padStart(7)} ms  ${'id' in seen ? `request ${seen.id}: ` : ''}`;
   const pieces = timeline.map((seen, at) => {
-    const goesOn = ('id' in seen || seen.is === 'active') && startOf(seen) === startOf(timeline[at - 1]);
-    return `${goesOn ? '; ' : `\n${startOf(seen)}`}${describe(seen)}`;
+    const continues = ('id' in seen || seen.is === 'active') && startOf(seen) === startOf(timeline[at - 1]);
+    return `${continues ? '; ' : `\n${startOf(seen)}`}${describe(seen)}`;
   });
   return pieces.join('');
 }

@@ -7,8 +7,8 @@ import { Decider } from '../../core/decide/decider.ts';
 import { KEYS_OF_STEP } from '../../core/notice/budget-keys.ts';
 import { RUNAWAY_NOTICE_MS } from '../../core/notice/runaway-notices.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
-import { toQuarantineAct } from '../../core/runaway/quarantine.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import { toQuarantineAction } from '../../core/runaway/quarantine.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import { StoredSent } from '../../operator/notices/stored-sent.ts';
 import { MemoryKeys } from '../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
@@ -35,7 +35,7 @@ const DAY_MS = 86_400_000;
 const BUDGET =
   '{name: day, unit: TotalTokens, per: [user], warnAt: [50, 80], budget: {limit: 100, period: Day}}';
 
-const stopOf = (agent: string, more: Partial<StopAct> = {}): StopAct => ({
+const stopOf = (agent: string, more: Partial<StopAction> = {}): StopAction => ({
   kind: 'stop',
   target: { agent },
   by: 'ben',
@@ -58,7 +58,7 @@ async function createBudgets(limit: string) {
 async function createWorld(limit = BUDGET) {
   const slack = await startSlack();
   const { decider, rules } = await createBudgets(limit);
-  const state = { nowMs: 0, stops: [] as StopAct[], rules, log: '', keysRead: 0 };
+  const state = { nowMs: 0, stops: [] as StopAction[], rules, log: '', keysRead: 0 };
   const clock = { nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
   const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
   const writer = { write, close: () => Promise.resolve() };
@@ -239,7 +239,7 @@ it('a stop ends when it is lifted or over, and not when it is replaced or summed
   const { add, pass, causes, state, slack } = await createWorld();
   add();
   const quarantine = (id: number) =>
-    toQuarantineAct({ runaway: `${id}`, policy: 'p', reason: 'It loops' }, undefined, NOON_MS);
+    toQuarantineAction({ runaway: `${id}`, policy: 'p', reason: 'It loops' }, undefined, NOON_MS);
   const later = stopOf('coder', { untilMs: NOON_MS + 5_000, reason: 'costs' });
   const many = Array.from({ length: 11 }, (_, id) => quarantine(id));
   for (const stops of [[stopOf('coder')], [later], [later], [later], [quarantine(0)], many]) {

@@ -7,7 +7,7 @@ import type { Notice } from '../../core/notice/notice.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../core/notice/write-off-notices.ts';
-import type { StopAct } from '../../core/stop/stop-act.ts';
+import type { StopAction } from '../../core/stop/stop-act.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
@@ -27,7 +27,7 @@ export type SenderParts = Pick<ReceiverParts, 'clock' | 'log' | 'metrics'> &
     readonly limits: LimitsSource;
     /** Ids of the budgets that other processes keep. */
     elsewhere(): ReadonlySet<string>;
-    stops(): readonly StopAct[];
+    stops(): readonly StopAction[];
   };
 
 /** `dueMs` is when the budgets are read again. */

@@ -165,9 +165,9 @@ function findLowDisk(laptop: Laptop): CheckFinding[] {
 
 async function findStops({ env, hang }: Laptop): Promise<CheckFinding[]> {
   const folder = userStateFolder(env);
-  const acts =
+  const actions =
     folder === undefined || hang !== undefined ? [] : await new StopFile(folder).read().catch(() => []);
-  return activeAt(replay(acts), Date.now()).map(({ target }) => ({
+  return activeAt(replay(actions), Date.now()).map(({ target }) => ({
     where: describeTarget(target),
     problem: 'it is stopped, so its calls are denied',
     fix: 'see flyball stops, and lift it with flyball resume',

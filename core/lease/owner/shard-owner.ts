@@ -4,7 +4,7 @@
 // - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
 
 import { Decider } from '../../decide/decider.ts';
-import type { BudgetAct, BudgetResult } from '../../extra/budget-act.ts';
+import type { BudgetAction, BudgetResult } from '../../extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
@@ -213,7 +213,7 @@ export class ShardOwner {
    * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
    * return the units that an undo takes back.
    */
-  changeBudget(action: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
+  changeBudget(action: BudgetAction, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
     const { budgets } = this.#decider;
     const slot = budgets.find(action.bucket, nowMs);

@@ -20,7 +20,7 @@ export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>
 }
 
 /** The condition `Enforced` of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
-export function toPastVerdict<Pod extends { readonly past?: Sighting | undefined }>(
+export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefined }>(
   pods: readonly Pod[],
   namesOf: (pods: readonly Pod[]) => string,
 ): { readonly status: 'False'; readonly reason: string; readonly message: string } | undefined {

@@ -8,7 +8,7 @@ import { toPrintable } from '../../../runtime/printable.ts';
 import type { Sighting } from '../../../wire/pod-traffic.ts';
 import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
-import { toPastVerdict } from '../pods/calls-past.ts';
+import { toBypassVerdict } from '../pods/calls-past.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 
@@ -138,7 +138,7 @@ function toEnforced(
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
     return { status: 'False', reason: 'UpstreamUnknown', message };
   }
-  const past = toPastVerdict(pods, namesOf);
+  const past = toBypassVerdict(pods, namesOf);
   if (past !== undefined) return past;
   if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
   const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;

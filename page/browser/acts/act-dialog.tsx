@@ -23,7 +23,7 @@ const ENDS: Readonly<Record<string, (nowMs: number) => number | undefined>> = {
 };
 
 /** The open dialog, if any. */
-export function ActDialog() {
+export function ActionDialog() {
   const open = dialog.value;
   switch (open?.kind) {
     case undefined:

@@ -1,7 +1,7 @@
 // Sends a user's acts to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
-import type { ActReply, LimitRow } from '../../../core/page/page-api.ts';
+import type { ActionReply, LimitRow } from '../../../core/page/page-api.ts';
 import { refresh } from '../data/polled.ts';
 import { send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';
@@ -18,7 +18,7 @@ export type OpenDialog =
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
 
-/** The result of the last act. `undo`: see `ActReply`. */
+/** The result of the last act. `undo`: see `ActionReply`. */
 export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
 
 /** Paths of the acts in flight, so that a second click does not repeat one. */
@@ -31,15 +31,15 @@ export function closeDialog(): void {
 }
 
 /** Performs an act, or first asks for the code of the terminal if that is needed. */
-export async function start(act: Act): Promise<void> {
+export async function start(action: Act): Promise<void> {
   if (needsCode()) {
-    dialog.value = { kind: 'code', act };
+    dialog.value = { kind: 'code', act: action };
     return;
   }
-  if (sending.has(act.change.path)) return;
-  sending.add(act.change.path);
-  const problem = await perform(act.change, '');
-  sending.delete(act.change.path);
+  if (sending.has(action.change.path)) return;
+  sending.add(action.change.path);
+  const problem = await perform(action.change, '');
+  sending.delete(action.change.path);
   if (problem !== '') message.value = { text: problem, undo: null };
 }
 
@@ -48,7 +48,7 @@ export async function start(act: Act): Promise<void> {
  * retry.
  */
 export async function perform(change: WriteRequest, code: string): Promise<string> {
-  const reply = await send<ActReply>(change, code);
+  const reply = await send<ActionReply>(change, code);
   refresh();
   if (reply.kind === 'failed' && reply.status === 0)
     return `${reply.detail} Activity shows whether this was done.`;

@@ -18,7 +18,7 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   if (state === 'denied') return limit && <MoreButton who={who} limit={limit} />;
   if (state === 'stopped')
     return (
-      <ActButton
+      <ActionButton
         act={{ title: `Resume ${who}`, verb: 'Resume', change: { method: 'DELETE', path: `stops/${id}` } }}
       />
     );
@@ -27,8 +27,8 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   const title = `${verb} ${asks === null ? 'the tool call of' : 'more for'} ${who}`;
   return (
     <>
-      <ActButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false) }} />
-      <ActButton act={{ title, verb, change: answer(true) }} class="button main" />
+      <ActionButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false) }} />
+      <ActionButton act={{ title, verb, change: answer(true) }} class="button main" />
     </>
   );
 }
@@ -43,12 +43,18 @@ export function StopButton({ agent }: { readonly agent: AgentRef }) {
   return <DialogButton text="Stop…" label={`Stop… ${agent.name}`} opens={{ kind: 'stop', agent }} />;
 }
 
-function ActButton({ act, class: names = 'button' }: { readonly act: Act; readonly class?: string }) {
+function ActionButton({
+  act: action,
+  class: names = 'button',
+}: {
+  readonly act: Act;
+  readonly class?: string;
+}) {
   // Ignore the second click of a double click: another agent's line may have moved under the pointer.
-  const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(act));
+  const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(action));
   return (
-    <button type="button" class={names} aria-label={act.title} onClick={click}>
-      {act.verb}
+    <button type="button" class={names} aria-label={action.title} onClick={click}>
+      {action.verb}
     </button>
   );
 }

@@ -1,6 +1,6 @@
 // The panel of one agent: its state, limits, usage, denied calls, and the acts about it.
 
-import type { ActRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
+import type { ActionRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, StopButton } from '../acts/buttons.tsx';
 import { Message } from '../acts/message.tsx';
 import { go } from '../data/address.ts';
@@ -41,14 +41,14 @@ const DECISIONS: readonly Column<Decision>[] = [
     ),
   ],
 ];
-const ACTS: readonly Column<ActRow>[] = [
+const ACTS: readonly Column<ActionRow>[] = [
   WHEN,
   [
     'What',
-    (act) => (
+    (action) => (
       <>
-        <bdi>{act.who}</bdi> {act.what}
-        <span class="below">{[groundOf(act), wayOf(act)].filter(Boolean).join(' · ')}</span>
+        <bdi>{action.who}</bdi> {action.what}
+        <span class="below">{[groundOf(action), wayOf(action)].filter(Boolean).join(' · ')}</span>
       </>
     ),
   ],

@@ -110,8 +110,8 @@ export class ReservingCall implements SharedGrant {
     const localAtMs = Math.max(
       ...rules.map((rule) => (mayEnforceAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
     );
-    if (localAtMs <= nowMs) this.#goOnWithout(part, true);
-    else if (isLate && localAtMs > lastMs) this.#goOnWithout(part, false);
+    if (localAtMs <= nowMs) this.#continueWithout(part, true);
+    else if (isLate && localAtMs > lastMs) this.#continueWithout(part, false);
   }
 
   #start({ shardClient, rules }: ShardRules): ShardRequest {
@@ -162,7 +162,7 @@ export class ReservingCall implements SharedGrant {
       const isGone = answer.reason === 'OWNER_MISSING';
       // This sidecar has outdated policies. Enforcing a removed limit locally would bypass the current ones.
       if (isGone)
-        this.#goOnWithout(
+        this.#continueWithout(
           part,
           part.rules.every(({ shadow }) => shadow),
         );
@@ -177,7 +177,7 @@ export class ReservingCall implements SharedGrant {
     this.#grantIfWhole();
   }
 
-  #goOnWithout(part: ShardRequest, isAllowed: boolean): void {
+  #continueWithout(part: ShardRequest, isAllowed: boolean): void {
     const { shardClient, id, rules } = part;
     if (!isAllowed) {
       this.#deny('unavailable', denyOwnerless(rules, this.#options.request.callerHash()));

@@ -9,32 +9,32 @@ import { Problem } from '../../../runtime/problem.ts';
 import { digestOf } from '../../../wire/digest.ts';
 import { readWhole } from '../../../wire/field.ts';
 import type { PolicyRevision } from '../../../wire/policies-message.ts';
-import { KeptFile } from '../../state-file/kept-file.ts';
+import { SavedFile } from '../../state-file/kept-file.ts';
 import { isMissing } from '../../state-file/replace-file.ts';
 
 /** Policies that were active, and the lineage of their registry. */
-export type KeptRevision = PolicyRevision & { readonly lineage: string };
+export type SavedRevision = PolicyRevision & { readonly lineage: string };
 
 const FILE = 'control-policies.jsonl';
 const FORMAT = 1;
 
 /** The file of saved policies. Only one process may use its folder. */
-export class KeptPolicies {
+export class SavedPolicies {
   readonly path: string;
   readonly #log: Log;
-  readonly #file: KeptFile;
+  readonly #file: SavedFile;
 
   constructor(folder: string, log: Log) {
     this.path = join(folder, FILE);
     this.#log = log;
-    this.#file = new KeptFile(this.path, 'policies', log);
+    this.#file = new SavedFile(this.path, 'policies', log);
   }
 
   /**
    * The policies that were last saved; undefined if there are none. An unusable file is logged and ignored. Never
    * rejects.
    */
-  async read(): Promise<KeptRevision | undefined> {
+  async read(): Promise<SavedRevision | undefined> {
     try {
       return parse(await readFile(this.path, 'utf8'));
     } catch (error) {
@@ -49,7 +49,7 @@ export class KeptPolicies {
   }
 
   /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
-  keep(policies: KeptRevision): void {
+  keep(policies: SavedRevision): void {
     this.#file.keep(format(policies));
   }
 
@@ -60,13 +60,13 @@ export class KeptPolicies {
 }
 
 /** Writes a header line, and then each document as it was received. */
-function format({ lineage, revision, documents }: KeptRevision): string {
+function format({ lineage, revision, documents }: SavedRevision): string {
   const head = { format: FORMAT, lineage, revision, digest: digestOf(documents) };
   return [JSON.stringify(head), ...documents, ''].join('\n');
 }
 
 /** Throws a Problem (INVALID) for anything that `format` did not write. */
-function parse(text: string): KeptRevision {
+function parse(text: string): SavedRevision {
   const [first = '', ...documents] = text.split('\n');
   const head = parseHead(first);
   if (head?.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);

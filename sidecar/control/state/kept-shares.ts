@@ -14,7 +14,7 @@ const FILE = 'control-parts.json';
 const FORMAT = 2;
 
 /** The file of saved shares. Only one process may use its folder. */
-export class KeptShareFile {
+export class SavedShareFile {
   readonly #folder: string;
   readonly #log: Log;
   #shards = new Map<number, SavedShares>();
@@ -41,9 +41,9 @@ export class KeptShareFile {
   /**
    * Saves a shard's state synchronously. Only spending from a budget is flushed to disk: rates refill during a reboot.
    */
-  write(shard: number, kept: SavedShares): void {
-    const flush = hasLessOfBudget(this.#shards.get(shard), kept);
-    this.#shards.set(shard, kept);
+  write(shard: number, saved: SavedShares): void {
+    const flush = hasLessOfBudget(this.#shards.get(shard), saved);
+    this.#shards.set(shard, saved);
     const path = join(this.#folder, FILE);
     try {
       makeFolderSync(this.#folder);
@@ -93,9 +93,9 @@ function readShards(file: unknown): Map<number, SavedShares> {
   if (!isMap(file) || (file.format !== 1 && file.format !== FORMAT) || !Array.isArray(file.shards))
     throw new Error('unknown format');
   return new Map(
-    file.shards.map(([shard, kept]) => {
+    file.shards.map(([shard, saved]) => {
       const { equalParts, shares } =
-        file.format === 1 ? { equalParts: [], shares: kept.map(fromFormat1) } : kept;
+        file.format === 1 ? { equalParts: [], shares: saved.map(fromFormat1) } : saved;
       return [
         Number(shard),
         { equalParts: equalParts.filter(isEqualAllowance), shares: shares.filter(isShare) },
@@ -109,13 +109,14 @@ function fromFormat1([name, part]: readonly [string, unknown]): unknown {
   return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }
 
-function isEqualAllowance(kept: unknown): kept is SavedEqualAllowance {
-  return isMap(kept) && hasAllowance(kept) && typeof kept.rule === 'string';
+function isEqualAllowance(saved: unknown): saved is SavedEqualAllowance {
+  return isMap(saved) && hasAllowance(saved) && typeof saved.rule === 'string';
 }
 
-function isShare(kept: unknown): kept is SavedShare {
-  if (!isMap(kept) || !hasAllowance(kept) || !isWhole(kept.level) || !isWhole(kept.periodEndMs)) return false;
-  return Array.isArray(kept.bucket) && kept.bucket.every((value) => typeof value === 'string');
+function isShare(saved: unknown): saved is SavedShare {
+  if (!isMap(saved) || !hasAllowance(saved) || !isWhole(saved.level) || !isWhole(saved.periodEndMs))
+    return false;
+  return Array.isArray(saved.bucket) && saved.bucket.every((value) => typeof value === 'string');
 }
 
 function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {

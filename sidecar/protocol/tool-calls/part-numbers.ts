@@ -19,7 +19,7 @@ export class PartNumbers {
   }
 
   /** Starts the next answer, in which the provider counts from 0 again. */
-  goOn(): void {
+  next(): void {
     this.#first = this.#next;
     this.#leftOut = [];
   }

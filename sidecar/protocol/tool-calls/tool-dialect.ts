@@ -46,7 +46,7 @@ export type ModelAnswer = {
   /** The container in which the model's code waits for the results. */
   readonly container?: string;
   /** The model stopped normally with a single answer, so it can be asked to continue. */
-  readonly canGoOn: boolean;
+  readonly canContinue: boolean;
 };
 
 /** Reads one answer. To find calls, it needs only the events that match the marker, and all events while `isInCall`. */
@@ -65,7 +65,7 @@ export interface AnswerRewriter {
   /** `calls` are all calls in these events. Events that end the answer are buffered until `end`. */
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
   /** Starts the next answer, which continues the same response. */
-  goOn(): void;
+  next(): void;
   /** Returns the events that end the response. `hasCalls` is true if the agent received a call. */
   end(hasCalls: boolean): JsonObject[];
 }

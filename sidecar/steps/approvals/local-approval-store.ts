@@ -22,7 +22,7 @@ export async function readAnswers(folder: string | undefined): Promise<Approval[
 }
 
 export class LocalApprovalStore implements ApprovalStore {
-  readonly #books = new Map<string, ApprovalList>();
+  readonly #store = new Map<string, ApprovalList>();
   readonly #folder: string | undefined;
   readonly #log: Pick<Log, 'warn'>;
 
@@ -32,20 +32,20 @@ export class LocalApprovalStore implements ApprovalStore {
     this.#log = log;
   }
 
-  async update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
-    const { book, result, answered } = step(this.recent(name));
-    this.#books.set(name, book);
+  async update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    const { list, result, answered } = step(this.recent(name));
+    this.#store.set(name, list);
     if (answered !== undefined && this.#folder !== undefined)
       await this.#record(join(this.#folder, RECORD), answered);
     return result;
   }
 
   recent(name: string): ApprovalList {
-    return this.#books.get(name) ?? [];
+    return this.#store.get(name) ?? [];
   }
 
   async all(): Promise<ReadonlyMap<string, ApprovalList>> {
-    return this.#books;
+    return this.#store;
   }
 
   history(): Promise<readonly Approval[]> {

@@ -21,7 +21,7 @@ export function openApprovals(
 ): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({
     clock,
-    books: new LocalApprovalStore(parts.recordFolder, parts.log),
+    store: new LocalApprovalStore(parts.recordFolder, parts.log),
     budgets,
     answered: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
   });

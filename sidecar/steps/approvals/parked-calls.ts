@@ -85,7 +85,7 @@ export class ParkedCalls {
     if (verdict?.kind === 'open') this.#announce(question, verdict.id);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
-    else tellAll(group, verdict);
+    else notifyAll(group, verdict);
     // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
@@ -112,6 +112,6 @@ export class ParkedCalls {
 }
 
 /** Calls may leave and join the group meanwhile. */
-function tellAll({ calls }: Group, verdict: ApprovalVerdict | undefined): void {
+function notifyAll({ calls }: Group, verdict: ApprovalVerdict | undefined): void {
   for (const call of [...calls]) if (calls.has(call)) call(verdict);
 }

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/components.ts';
-import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
+import { BYPASS_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import {
@@ -429,7 +429,7 @@ describe('the doctor', () => {
       ...MISTAKES.map(([check]) => check),
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled'],
       // In past-checks.test.ts.
-      ...PAST_CHECKS.map(({ name }) => name),
+      ...BYPASS_CHECKS.map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
   });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KeptDecisions } from '../../../cli/serve/kept-decisions.ts';
+import { SavedDecisions } from '../../../cli/serve/kept-decisions.ts';
 import { LimitNotes } from '../../../cli/serve/limit-notes.ts';
 
 const DENIED = {
@@ -15,7 +15,7 @@ const DENIED = {
 /** The lines for the tools that are denied in each minute. */
 function linesOf(...minutes: readonly string[][]): string[] {
   const lines: string[] = [];
-  const notes = new LimitNotes((line) => lines.push(line), new KeptDecisions(undefined, () => undefined));
+  const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
   for (const [minute, tools] of minutes.entries())
     for (const tool of tools) notes.limited({ ...DENIED, tool, wallMs: (minute + 1) * 60_000 });
   return lines;
@@ -31,7 +31,7 @@ it('each restricted tool is named once a minute', () => {
 
 it('each cheaper model of a budget is named once', () => {
   const lines: string[] = [];
-  const notes = new LimitNotes((line) => lines.push(line), new KeptDecisions(undefined, () => undefined));
+  const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
   const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '' } as const;
   const change = {
     from: 'opus',

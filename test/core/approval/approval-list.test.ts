@@ -33,21 +33,21 @@ const budgetUntil = (endMs: number | undefined): Question => ({
 
 /** One book and a clock. Requests have the ids 1, 2, and so on. */
 class Keeper {
-  book: ApprovalList = [];
+  list: ApprovalList = [];
   wallMs = 0;
   #opened = 0;
 
   consult(claim: string, question = CALL, subject = 's'): string {
     const id = String(this.#opened + 1);
-    const { book, result } = consult(this.book, { question, subject, claim, id }, this.wallMs);
+    const { list, result } = consult(this.list, { question, subject, claim, id }, this.wallMs);
     if (result.id === id) this.#opened += 1;
-    this.book = book;
+    this.list = list;
     return `${result.kind} ${result.id}`;
   }
 
   answer(id: string, isYes: boolean, amount?: string) {
-    const { book, result } = answer(this.book, { id, isYes, by: 'bob', amount }, this.wallMs);
-    this.book = book;
+    const { list, result } = answer(this.list, { id, isYes, by: 'bob', amount }, this.wallMs);
+    this.list = list;
     return result;
   }
 }
@@ -76,7 +76,7 @@ it('in any order of events no more calls have a yes than a person gave', () => {
           if (verdict === 'yes') holders.set(claim, id);
         },
         giveBack: (claim: string) => {
-          keeper.book = giveBack(keeper.book, claim);
+          keeper.list = giveBack(keeper.list, claim);
           holders.delete(claim);
         },
       };
@@ -103,8 +103,8 @@ it('an answer takes the arguments out of the book, which can be read again', () 
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', false);
-  expect(parseApprovals(JSON.parse(JSON.stringify([...keeper.book, { id: 7 }])))).toEqual(keeper.book);
-  expect(JSON.stringify(keeper.book)).not.toContain('500');
+  expect(parseApprovals(JSON.parse(JSON.stringify([...keeper.list, { id: 7 }])))).toEqual(keeper.list);
+  expect(JSON.stringify(keeper.list)).not.toContain('500');
 });
 
 it('a request and its answer end 24 hours after it was asked', () => {
@@ -142,7 +142,7 @@ it('a yes for a budget is for all calls and given once, and nobody is asked agai
   keeper.consult('a', question);
   expect(keeper.answer('1', true, '2.50')).toMatchObject({ approval: { budget: { amount: 2_500_000 } } });
   expect(keeper.answer('1', true).outcome).toBe('used');
-  keeper.book = giveBack(keeper.book, '');
+  keeper.list = giveBack(keeper.list, '');
   expect([keeper.consult('a', question), keeper.consult('b', question)]).toEqual(['yes 1', 'yes 1']);
   keeper.wallMs = ARRIVAL_MS;
   expect(keeper.consult('a', question)).toBe('open 2');
@@ -173,7 +173,7 @@ it('one agent cannot take the room of all, and a book is bounded', () => {
   for (let id = 1; id <= MAX_OPEN; id += 1) keeper.answer(String(id), false);
   fill('e', 1);
   keeper.answer(String(MAX_OPEN + 1), false);
-  expect(keeper.book).toHaveLength(MAX_ANSWERED);
+  expect(keeper.list).toHaveLength(MAX_ANSWERED);
 });
 
 it.each([
@@ -186,7 +186,7 @@ it.each([
       keeper.consult('c', { ...question, user, agent: `${at % 2}`, isOfMember: true }, user + at),
     ).filter((verdict) => verdict.startsWith('open')).length;
   expect([...'abcde'].map(fill)).toEqual(counts);
-  expect(parseApprovals(JSON.parse(JSON.stringify(keeper.book)))).toEqual(keeper.book);
+  expect(parseApprovals(JSON.parse(JSON.stringify(keeper.list)))).toEqual(keeper.list);
 });
 
 it('one namespace cannot take the room of all under a budget of the cluster', () => {
@@ -202,8 +202,8 @@ it('a yes is given back by its own claim alone, and then goes to the next', () =
   keeper.consult('a');
   keeper.answer('1', true);
   keeper.consult('a');
-  expect(giveBack(keeper.book, 'b')).toBe(keeper.book);
-  keeper.book = giveBack(keeper.book, 'a');
+  expect(giveBack(keeper.list, 'b')).toBe(keeper.list);
+  keeper.list = giveBack(keeper.list, 'a');
   expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
 });
 

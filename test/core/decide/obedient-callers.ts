@@ -22,12 +22,12 @@ export type Journey = { refusals: number; passedMs: number; readonly announcedMs
 export function createDecider(
   rules: readonly LimitRule[],
   tools: readonly ToolRule[] = [],
-  spreads = false,
+  supportsShares = false,
 ): Decider<SidecarShares> {
   const decider = new Decider(
     { maxBuckets: 10_000, maxKeysPerAgent: 10_000, maxChains: 1_000 },
     {},
-    spreads ? SidecarShares : undefined,
+    supportsShares ? SidecarShares : undefined,
   );
   decider.apply({ revision: 1, rules, tools }, 0);
   return decider;

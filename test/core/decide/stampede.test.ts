@@ -22,7 +22,7 @@ function stampede(client: Partial<DecideRequest>) {
   const agenda = new Agenda();
   const held = new Map<HeldCall, number>();
   const seen = { allowedMs: [] as number[], denials: 0 };
-  const goOn = (agent: number, decision: Decision): void => {
+  const next = (agent: number, decision: Decision): void => {
     if (decision.kind === 'hold') held.set(decision.held, agent);
     if (decision.kind === 'allow') seen.allowedMs.push(agenda.nowMs);
     if (decision.kind !== 'deny') return;
@@ -31,11 +31,11 @@ function stampede(client: Partial<DecideRequest>) {
   };
   const call = (agent: number): void => {
     const given = { call: createCall({ agent: `a${agent}` }), maxHoldMs: 60_000, ...client };
-    goOn(agent, decider.decide(tokenRequest(1, agent, given), agenda.nowMs));
+    next(agent, decider.decide(tokenRequest(1, agent, given), agenda.nowMs));
   };
   for (let agent = 0; agent < AGENTS; agent++) agenda.at(agent, () => call(agent));
   while (agenda.nowMs < 15_000) {
-    for (const woken of decider.wake(agenda.nowMs)) goOn(held.get(woken.held) ?? -1, woken.decision);
+    for (const woken of decider.wake(agenda.nowMs)) next(held.get(woken.held) ?? -1, woken.decision);
     agenda.run(1);
   }
   return seen;

@@ -1,6 +1,6 @@
 // Acts on budgets for tests.
 
-import type { BudgetAct, BudgetChange } from '../../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetChange } from '../../../core/extra/budget-act.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
 
 let acts = 0;
@@ -9,8 +9,8 @@ let acts = 0;
 export function budgetAct(
   bucket: BucketName,
   change: BudgetChange,
-  given: Partial<Pick<BudgetAct, 'id' | 'atMs'>> = {},
-): BudgetAct {
+  given: Partial<Pick<BudgetAction, 'id' | 'atMs'>> = {},
+): BudgetAction {
   acts += 1;
   return { ...change, id: `act-${acts}`, bucket, by: 'ann', reason: '', atMs: 0, ...given };
 }

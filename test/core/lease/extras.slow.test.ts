@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type BudgetAct, type BudgetChange, isDone } from '../../../core/extra/budget-act.ts';
+import { type BudgetAction, type BudgetChange, isDone } from '../../../core/extra/budget-act.ts';
 import { bucketOfCall } from '../../../core/extra/budget-name.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
@@ -22,7 +22,7 @@ const USERS = ['ann', 'ben', 'cem'];
 /** Acts at random, repeats its last acts, and adds up the results. */
 class Person {
   readonly #choices: Choices;
-  readonly #acts: { readonly act: BudgetAct; readonly user: string; units: number }[] = [];
+  readonly #acts: { readonly act: BudgetAction; readonly user: string; units: number }[] = [];
 
   constructor(seed: number) {
     this.#choices = createChoices(seed);

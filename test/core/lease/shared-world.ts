@@ -2,7 +2,7 @@
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
 import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
@@ -183,7 +183,7 @@ export class SharedWorld {
   }
 
   /** A new process runs there. Once it reports, the owner knows that all earlier ones are dead. */
-  start(at: number, kept: SavedShares | undefined): void {
+  start(at: number, saved: SavedShares | undefined): void {
     const instance = `${this.#processes++}`;
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
     const priority = this.#priorityOf?.(at) ?? 'Normal';
@@ -193,7 +193,7 @@ export class SharedWorld {
       instance,
       rule: this.#rule,
       clockRate,
-      kept,
+      kept: saved,
       send: (report) => {
         const owner = this.#owner;
         this.reports += 1;
@@ -244,7 +244,7 @@ export class SharedWorld {
   }
 
   /** It is saved as soon as the world runs on. */
-  changeBudget(act: BudgetAct, mayWait: boolean): BudgetResult {
+  changeBudget(act: BudgetAction, mayWait: boolean): BudgetResult {
     this.#serveAt(this.nowMs);
     return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
   }

@@ -71,15 +71,15 @@ export class SimulatedSidecar {
   #calledMs: number;
 
   constructor(start: SidecarStart) {
-    const { agenda, rule, kept } = start;
+    const { agenda, rule, kept: saved } = start;
     this.#start = start;
     this.instance = start.instance;
-    this.kept = kept;
+    this.kept = saved;
     this.#calledMs = agenda.nowMs;
     this.#decider = createDecider([], [], true);
     this.apply([rule], 1);
     this.#shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
-    if (kept !== undefined) this.#shares.resume(kept, createCall(), this.#nowMs);
+    if (saved !== undefined) this.#shares.resume(saved, createCall(), this.#nowMs);
     this.#shares.saveWith((written) => {
       this.kept = written;
       this.writes += 1;
@@ -117,14 +117,14 @@ export class SimulatedSidecar {
   call(request: DecideRequest, decided: OpenCall['decided']): void {
     this.#calledMs = this.#start.agenda.nowMs;
     const waiting = new WaitingCall(request, () => undefined, this.#nowMs);
-    this.#goOn({ waiting, decided, hasAsked: false }, this.#decider.decide(request, this.#nowMs));
+    this.#next({ waiting, decided, hasAsked: false }, this.#decider.decide(request, this.#nowMs));
   }
 
   get #nowMs(): number {
     return Math.floor(1_000 + this.#start.agenda.nowMs * this.#start.clockRate);
   }
 
-  #goOn(call: OpenCall, decision: Decision): void {
+  #next(call: OpenCall, decision: Decision): void {
     const { waiting, decided, hasAsked } = call;
     if (decision.kind === 'needs-owner') this.#ask(call, decision.rules);
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
@@ -157,8 +157,8 @@ export class SimulatedSidecar {
       ended: () => this.#asked.delete(asked),
       answered: (answer) => {
         waiting.answered(answer, rules, this.#nowMs);
-        if (answer.kind === 'denied') this.#goOn(call, { kind: 'deny', denial: answer.denial });
-        else this.#goOn(call, this.#decider.decide(waiting.request, this.#nowMs));
+        if (answer.kind === 'denied') this.#next(call, { kind: 'deny', denial: answer.denial });
+        else this.#next(call, this.#decider.decide(waiting.request, this.#nowMs));
       },
     });
     this.#asked.add(asked);
@@ -169,7 +169,7 @@ export class SimulatedSidecar {
     const nowMs = this.#nowMs;
     for (const asked of [...this.#asked]) asked.checkTimeouts(nowMs);
     for (const { held, decision } of this.#decider.wake(nowMs)) {
-      this.#goOn(this.#held.get(held) as OpenCall, decision);
+      this.#next(this.#held.get(held) as OpenCall, decision);
       this.#held.delete(held);
     }
     this.#shares.tick(nowMs);

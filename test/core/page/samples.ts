@@ -5,7 +5,7 @@ import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
-import type { StopAct } from '../../../core/stop/stop-act.ts';
+import type { StopAction } from '../../../core/stop/stop-act.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 
 export const NOW = Date.UTC(2026, 11, 14, 14, 30);
@@ -119,7 +119,7 @@ export function requestOf(agent: string, given: Partial<Approval> = {}): Approva
 }
 
 /** At 13:40, with no end. */
-export function stopOf(target: StopTarget, given: Partial<StopAct> = {}): StopAct {
+export function stopOf(target: StopTarget, given: Partial<StopAction> = {}): StopAction {
   return {
     kind: 'stop',
     target,

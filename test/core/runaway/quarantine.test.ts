@@ -3,7 +3,7 @@ import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { planAnomaly } from '../../../core/runaway/anomaly-plan.ts';
-import { RUNAWAY_ID, toQuarantineAct, toRunawayId } from '../../../core/runaway/quarantine.ts';
+import { RUNAWAY_ID, toQuarantineAction, toRunawayId } from '../../../core/runaway/quarantine.ts';
 import { withSpec } from '../policy/policies.ts';
 
 describe('the action for runaways', () => {
@@ -51,7 +51,7 @@ describe('a quarantine', () => {
     [undefined, { runaway: '0000000a' }],
     ['team', { namespace: 'team', runaway: '0000000a' }],
   ])('in the namespace %s stops that runaway alone, for ten minutes', (namespace, target) => {
-    expect(toQuarantineAct(quarantine, namespace, 5_000)).toStrictEqual({
+    expect(toQuarantineAction(quarantine, namespace, 5_000)).toStrictEqual({
       kind: 'stop',
       target,
       by: 'the policy p',

@@ -1,8 +1,8 @@
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
-import type { StopAct } from '../../../core/stop/stop-act.ts';
+import type { StopAction } from '../../../core/stop/stop-act.ts';
 
 /** A stop by ann without an end, but for `change`. */
-export function actOf(target: StopTarget, change: Partial<StopAct> = {}): StopAct {
+export function actionOf(target: StopTarget, change: Partial<StopAction> = {}): StopAction {
   return {
     kind: 'stop',
     by: 'ann',

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { GuardedStops } from '../../../core/stop/guarded-stops.ts';
-import type { StopAct } from '../../../core/stop/stop-act.ts';
-import { actOf } from './acts.ts';
+import type { StopAction } from '../../../core/stop/stop-act.ts';
+import { actionOf } from './acts.ts';
 
-const STOP = actOf({ agent: 'coder' }, { untilMs: 60_000 });
-const RESUME: StopAct = { ...STOP, kind: 'resume' };
+const STOP = actionOf({ agent: 'coder' }, { untilMs: 60_000 });
+const RESUME: StopAction = { ...STOP, kind: 'resume' };
 
 it('what was resumed before the start is not stopped', () => {
   const guarded = new GuardedStops([STOP, RESUME]);
@@ -16,7 +16,7 @@ it.each([
   ['a resume', [STOP, RESUME]],
   ['an earlier end', [STOP, { ...STOP, untilMs: 1 }]],
   ['an empty file', []],
-  ['a line from the future', [STOP, actOf({ agent: 'other' }, { atMs: 1e12 })]],
+  ['a line from the future', [STOP, actionOf({ agent: 'other' }, { atMs: 1e12 })]],
 ])('%s lifts no stop', (_, acts) => {
   const guarded = new GuardedStops([STOP]);
   guarded.follow(acts);
@@ -39,14 +39,14 @@ it('a lifted stop stays lifted until it is made again, whatever older readings c
 });
 
 it.each([60_000, 60_001])('a stop that ends no sooner replaces that of its target: at %i', (untilMs) => {
-  const [other, again] = [actOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
+  const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
   const guarded = new GuardedStops([other, STOP]);
   guarded.follow([other, STOP, again]);
   expect(guarded.stops).toEqual([other, again]);
 });
 
 it('to lift a stop leaves those of other targets', () => {
-  const other = actOf({ agent: 'other' });
+  const other = actionOf({ agent: 'other' });
   const guarded = new GuardedStops([STOP, other]);
   guarded.lift(STOP.target);
   expect(guarded.stops).toEqual([other]);

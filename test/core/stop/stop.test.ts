@@ -6,17 +6,17 @@ import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import { denyStopped, findStop } from '../../../core/stop/stop.ts';
 import {
   activeAt,
-  applyAct,
+  applyAction,
   hasEffect,
-  parseAct,
-  parseActs,
-  type StopAct,
-  toActData,
+  parseAction,
+  parseActions,
+  type StopAction,
+  toActionData,
 } from '../../../core/stop/stop-act.ts';
 import { arriving, policyWith } from '../action/tool-calls.ts';
 import { problemsOf, withSpec } from '../policy/policies.ts';
 import { createCall } from '../sample-rules.ts';
-import { actOf } from './acts.ts';
+import { actionOf } from './acts.ts';
 
 const CALL = createCall({ tenant: 'team-a', agent: 'coder', user: 'ann', session: 's1' });
 
@@ -30,17 +30,17 @@ describe('a stop', () => {
     [{ session: 's2' }, false],
     [{ tool: '*' }, false],
   ])('of %o holds for a model call: %s', (target, holds) => {
-    expect(findStop([actOf(target)], CALL, 0) !== undefined).toBe(holds);
+    expect(findStop([actionOf(target)], CALL, 0) !== undefined).toBe(holds);
   });
 
   it('of a tool holds under each of its names', () => {
     const calls = ['Send_Email', 'mcp__mail__send_email', 'send_fax'].map((name) => arriving(name));
-    const stops = [actOf({ tool: 'send_email' })];
+    const stops = [actionOf({ tool: 'send_email' })];
     expect(calls.map((call) => findStop(stops, call, 0) !== undefined)).toEqual([true, true, false]);
   });
 
   it('is over at its end, and of several the longest is named', () => {
-    const stops = [1_000, 3_000, 2_000].map((untilMs) => actOf({}, { untilMs }));
+    const stops = [1_000, 3_000, 2_000].map((untilMs) => actionOf({}, { untilMs }));
     expect([0, 2_999, 3_000].map((now) => findStop(stops, CALL, now)?.untilMs)).toEqual([
       3_000,
       3_000,
@@ -49,7 +49,7 @@ describe('a stop', () => {
   });
 
   it('says in the denial who, until when and why, and whether the call ran', () => {
-    const stop = actOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
+    const stop = actionOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
     );
@@ -68,14 +68,14 @@ describe('acts', () => {
   it('leave of each target its last stop, unless that was lifted or has ended', () => {
     fc.assert(
       fc.property(fc.array(drawn), (all) => {
-        const last = new Map<StopTarget, StopAct>();
-        let stops: StopAct[] = [];
+        const last = new Map<StopTarget, StopAction>();
+        let stops: StopAction[] = [];
         all.forEach(({ target, kind, lastsMs }, second) => {
           const atMs = second * 1_000;
-          const act = actOf(target, { kind, atMs, untilMs: atMs + lastsMs });
+          const act = actionOf(target, { kind, atMs, untilMs: atMs + lastsMs });
           expect(hasEffect(stops, act)).toBe(kind === 'stop' || (last.get(target)?.untilMs ?? 0) > atMs);
-          expect(parseAct(JSON.parse(JSON.stringify(toActData(act))))).toEqual(act);
-          stops = applyAct(stops, act);
+          expect(parseAction(JSON.parse(JSON.stringify(toActionData(act))))).toEqual(act);
+          stops = applyAction(stops, act);
           last.delete(target);
           if (kind === 'stop') last.set(target, act);
           expect(stops).toEqual(activeAt([...last.values()], atMs));
@@ -85,9 +85,9 @@ describe('acts', () => {
   });
 
   it('that are stored end no other stop before its time', () => {
-    const timed = actOf({ agent: 'a' }, { untilMs: 5_000 });
-    const stored = parseActs([toActData(actOf({ agent: 'b' }, { atMs: 4_001 }))]);
-    expect(stored.reduce(applyAct, [timed])).toContain(timed);
+    const timed = actionOf({ agent: 'a' }, { untilMs: 5_000 });
+    const stored = parseActions([toActionData(actionOf({ agent: 'b' }, { atMs: 4_001 }))]);
+    expect(stored.reduce(applyAction, [timed])).toContain(timed);
   });
 
   it.each([
@@ -97,7 +97,7 @@ describe('acts', () => {
     { until: 'soon' },
     { act: 'pause' },
   ])('with %o are not read, and so stop nothing', (change) => {
-    expect(parseAct({ ...toActData(actOf({})), ...change })).toBeUndefined();
+    expect(parseAction({ ...toActionData(actionOf({})), ...change })).toBeUndefined();
   });
 });
 

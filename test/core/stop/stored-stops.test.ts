@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { parseAct, parseActs, toActData } from '../../../core/stop/stop-act.ts';
+import { parseAction, parseActions, toActionData } from '../../../core/stop/stop-act.ts';
 import { formatStopList, NO_STOPS, parseStopList } from '../../../core/stop/stop-list.ts';
-import { actOf } from './acts.ts';
+import { actionOf } from './acts.ts';
 
-const ACT = actOf({ agent: 'a' }, { untilMs: 60_000, reason: 'it loops' });
+const ACT = actionOf({ agent: 'a' }, { untilMs: 60_000, reason: 'it loops' });
 const DATA = {
   act: 'stop',
   at: '1970-01-01T00:00:00Z',
@@ -16,15 +16,15 @@ const DATA = {
 describe('a stored act', () => {
   it('has an end and a reason only where they were given', () => {
     const { until, reason, ...bare } = DATA;
-    expect([ACT, actOf(ACT.target)].map(toActData)).toStrictEqual([DATA, bare]);
+    expect([ACT, actionOf(ACT.target)].map(toActionData)).toStrictEqual([DATA, bare]);
   });
 
   it.each([{ by: undefined }, { reason: 1 }, { at: 'now' }, { at: 0 }])('with %o is not read', (change) => {
-    expect(parseAct({ ...DATA, ...change })).toBeUndefined();
+    expect(parseAction({ ...DATA, ...change })).toBeUndefined();
   });
 
   it('is read although its neighbours cannot be, and only from a list', () => {
-    expect([[null, DATA, 'stop'], DATA].map(parseActs)).toEqual([[ACT], []]);
+    expect([[null, DATA, 'stop'], DATA].map(parseActions)).toEqual([[ACT], []]);
   });
 });
 

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ApprovalKeeper } from '../../../admin/approval-keeper.ts';
 import { REQUEST_MS } from '../../../core/approval/approval.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
-import { StoredBooks } from '../../../operator/approvals/stored-books.ts';
+import { EtcdApprovalStore } from '../../../operator/approvals/stored-books.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -37,14 +37,14 @@ const BUDGET = {
 function createKeeper(keys = new MemoryKeys()) {
   const clock = createClock();
   const store = createMemoryStore(clock, keys);
-  const books = new StoredBooks(store);
+  const books = new EtcdApprovalStore(store);
   books.watch();
   onTestFinished(() => store.close());
   return {
     store,
     books,
     keeper: new ApprovalKeeper({
-      books,
+      store: books,
       clock,
       budgets: { act: () => ({ outcome: 'unknown' }) },
       answered: () => undefined,

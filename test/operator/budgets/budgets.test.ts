@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
-  type BudgetAct,
+  type BudgetAction,
   type BudgetRecord,
   type BudgetResult,
   isDone,
@@ -31,7 +31,7 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-function post({ healthPort }: WorldReplica, act: BudgetAct): Promise<BudgetResult> {
+function post({ healthPort }: WorldReplica, act: BudgetAction): Promise<BudgetResult> {
   const url = `http://127.0.0.1:${healthPort}/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
   return until(
     async () => (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult,

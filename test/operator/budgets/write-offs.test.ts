@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { toGiveBacks } from '../../../cli/budget/budget-words.ts';
-import { parseBudgetAct } from '../../../core/extra/budget-act.ts';
+import { parseBudgetAction } from '../../../core/extra/budget-act.ts';
 import { toGiveBackWords, type WriteOff } from '../../../core/extra/write-off.ts';
 import type { LostShare } from '../../../core/lease/owner/held-share.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../../core/notice/write-off-notices.ts';
@@ -92,7 +92,7 @@ it('only the newest 10,000 write-offs wait for the store', async () => {
 
 it('no person can send a write-off as an act', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
-  expect(writeOffs.map(({ act }) => parseBudgetAct(act))).toEqual([undefined]);
+  expect(writeOffs.map(({ act }) => parseBudgetAction(act))).toEqual([undefined]);
 });
 
 it.each([

@@ -45,9 +45,9 @@ function join(name: string, store = createMemoryStore(clock, keys)): Replica {
     spreading.delete(claim);
   };
   const user = {
-    won: (claim: ReplicaClaim, epoch: number, spreads: boolean) => {
+    won: (claim: ReplicaClaim, epoch: number, supportsShares: boolean) => {
       own.set(claim, epoch);
-      if (spreads && claim !== 'publisher') spreading.add(claim);
+      if (supportsShares && claim !== 'publisher') spreading.add(claim);
     },
     release: async (claim: ReplicaClaim) => end('released', claim),
     lost: (claim: ReplicaClaim) => end('lost', claim),

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { adminClient } from '../../../admin/client.ts';
 import { applyStop } from '../../../cli/stop/commands.ts';
-import type { StopAct } from '../../../core/stop/stop-act.ts';
+import type { StopAction } from '../../../core/stop/stop-act.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
@@ -12,7 +12,7 @@ import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { ControlStops } from '../../../sidecar/control/control-stops.ts';
-import { actOf } from '../../core/stop/acts.ts';
+import { actionOf } from '../../core/stop/acts.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { loop, poll, watching } from '../../sidecar/runaways/loops.ts';
@@ -33,7 +33,7 @@ afterEach(() => world.close());
 
 function keeperAt({ healthPort }: WorldReplica, warnings: string[] = []) {
   const admin = adminClient(new URL(`http://127.0.0.1:${healthPort}`));
-  const act = (given: StopAct) => applyStop(admin, given, { err: (text) => void warnings.push(text) });
+  const act = (given: StopAction) => applyStop(admin, given, { err: (text) => void warnings.push(text) });
   return { stops: admin.stops, history: admin.stopHistory, act };
 }
 const untilStatus = (sidecar: Governed, status: number) =>
@@ -52,11 +52,11 @@ it('a stop at one replica holds at every sidecar of its namespace until it is li
   const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
   const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
-  await keeperAt(first).act(actOf({ namespace: 'a' }, { reason: 'it loops' }));
+  await keeperAt(first).act(actionOf({ namespace: 'a' }, { reason: 'it loops' }));
   expect((await untilStatus(stopped, 403)).body).toContain('Stopped by ann: it loops.');
   expect(await stopped.metrics()).toContain('flyball_stops 1');
   expect((await call(other)).status).toBe(200);
-  await keeperAt(second).act(actOf({ namespace: 'a' }, { kind: 'resume', by: 'bob' }));
+  await keeperAt(second).act(actionOf({ namespace: 'a' }, { kind: 'resume', by: 'bob' }));
   await untilStatus(stopped, 200);
   expect((await keeperAt(first).history()).map(({ kind, by }) => `${by} ${kind}`)).toEqual([
     'ann stop',
@@ -68,7 +68,7 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
   const replica = await world.start(POLICY);
   const options = { settings: { state: createState() } };
   const sidecar = await startControlled([replica.address], options);
-  await keeperAt(replica).act(actOf({}));
+  await keeperAt(replica).act(actionOf({}));
   await untilStatus(sidecar, 403);
   await replica.close();
   expect((await call(sidecar)).status).toBe(403);
@@ -79,7 +79,7 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
 });
 
 it('a new sidecar allows no stopped call, also where its replica receives policies before stops', async () => {
-  await createRegister(world.keys).act(actOf({}));
+  await createRegister(world.keys).act(actionOf({}));
   const real = createMemoryStore(createClock(), world.keys);
   let letHear = (): void => undefined;
   const mayHear = new Promise<void>((resolve) => {
@@ -114,7 +114,7 @@ it('a stop works while the policies of the replica are broken', async () => {
     watch: nothing,
     close: nothing,
   });
-  await keeperAt(replica).act(actOf({}));
+  await keeperAt(replica).act(actionOf({}));
   await untilStatus(sidecar, 403);
 });
 
@@ -124,11 +124,14 @@ it('acts at the same time lose none of each other, up to the bound', async () =>
   const outcomes = [];
   for (let n = 0; n <= MAX_STOPS; n += 2)
     outcomes.push(
-      ...(await Promise.all([one.act(actOf({ agent: `${n}` })), other.act(actOf({ agent: `${n + 1}` }))])),
+      ...(await Promise.all([
+        one.act(actionOf({ agent: `${n}` })),
+        other.act(actionOf({ agent: `${n + 1}` })),
+      ])),
     );
   expect(outcomes).toEqual([...Array(MAX_STOPS).fill('done'), 'full', 'full']);
   expect([(await one.stops()).length, (await one.history()).length]).toEqual([MAX_STOPS, MAX_STOPS]);
-  expect(await one.act(actOf({}))).toBe('done');
+  expect(await one.act(actionOf({}))).toBe('done');
 });
 
 it('a sidecar keeps its stops when etcd is emptied, and takes the next act', async () => {
@@ -141,10 +144,10 @@ it('a sidecar keeps its stops when etcd is emptied, and takes the next act', asy
     sidecar.take(entries[0]?.value ?? '{"revision":0,"stops":[]}');
   };
   const [before, emptied] = [new MemoryKeys(), new MemoryKeys()];
-  for (const agent of ['a', 'b']) await createRegister(before).act(actOf({ agent }));
+  for (const agent of ['a', 'b']) await createRegister(before).act(actionOf({ agent }));
   await tell(before);
   await tell(emptied);
-  await createRegister(emptied, () => 2_000).act(actOf({ agent: 'c' }));
+  await createRegister(emptied, () => 2_000).act(actionOf({ agent: 'c' }));
   await tell(emptied);
   expect(seen).toEqual([['a', 'b'], ['c']]);
 });
@@ -169,9 +172,9 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
   );
   expect((await poll(sidecar, 17)).status).toBe(403);
   // The sidecar has received it from the replica once it has a later stop.
-  await keeper.act(actOf({ agent: 'nobody' }));
+  await keeper.act(actionOf({ agent: 'nobody' }));
   await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
-  await keeper.act(actOf(target, { kind: 'resume' }));
+  await keeper.act(actionOf(target, { kind: 'resume' }));
   await until(
     () => poll(sidecar, 17),
     ({ status }) => status === 200,
@@ -180,11 +183,11 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
 
 it('quarantines leave room for those of other namespaces, and for the stops of people', async () => {
   const register = createRegister();
-  const desk = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
+  const service = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
   const counts = [];
   for (const namespace of 'abcde') {
     for (let at = 0; at <= MAX_OF_NAMESPACE; at += 1)
-      await desk.take(namespace, { runaway: String(at).padStart(8, '0'), policy: 'p', reason: '' });
+      await service.take(namespace, { runaway: String(at).padStart(8, '0'), policy: 'p', reason: '' });
     counts.push((await register.stops()).length);
   }
   expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);
@@ -202,17 +205,17 @@ it('a stop holds while etcd is full, and is saved once there is room', async () 
   const keeper = keeperAt(replica, warnings);
   await untilStatus(sidecar, 200);
   isFull = true;
-  await keeper.act(actOf({}));
+  await keeper.act(actionOf({}));
   await untilStatus(sidecar, 403);
-  expect(await keeper.act(actOf({}, { kind: 'resume' }))).toBe(true);
+  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toBe(true);
   await untilStatus(sidecar, 200);
-  await keeper.act(actOf({}));
+  await keeper.act(actionOf({}));
   await untilStatus(sidecar, 403);
   expect([await keeper.stops(), await keeper.history()]).toMatchObject([[{ target: {} }], []]);
   expect(warnings).toEqual(Array(2).fill(expect.stringContaining('etcd is full')));
 
   isFull = false;
   await until(keeper.history, ({ length }) => length === 1);
-  expect(await keeper.act(actOf({}, { kind: 'resume' }))).toBe(true);
+  expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toBe(true);
   await untilStatus(sidecar, 200);
 });

@@ -7,8 +7,8 @@ import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../../../core/history/hour-su
 import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState, PolicyEdit } from '../../../core/page/page-source.ts';
-import { toQuarantineAct } from '../../../core/runaway/quarantine.ts';
-import type { StopAct } from '../../../core/stop/stop-act.ts';
+import { toQuarantineAction } from '../../../core/runaway/quarantine.ts';
+import type { StopAction } from '../../../core/stop/stop-act.ts';
 
 /** Monday 14 December 2026, 14:32, in UTC, which is also the zone of the browser. */
 export const NOW_MS = Date.UTC(2026, 11, 14, 14, 32);
@@ -39,7 +39,7 @@ export type Scene = {
   readonly sums: HourSum[];
   readonly agents: AgentActivity[];
   readonly limits: SceneLimit[];
-  readonly stops: StopAct[];
+  readonly stops: StopAction[];
   readonly approvals: Approval[];
   readonly edits: PolicyEdit[];
 };
@@ -204,7 +204,7 @@ function sceneOf(members: readonly Member[]): Scene {
     if (member.state?.startsWith('asks')) scene.approvals.push(questionOf(member));
     if (member.state === 'runaway')
       scene.stops.push(
-        toQuarantineAct(
+        toQuarantineAction(
           { runaway: '5d1c', policy: 'agents', reason: LOOP },
           member.namespace,
           NOW_MS - 2 * MINUTE_MS,
@@ -344,7 +344,7 @@ function questionOf(member: Member): Approval {
   };
 }
 
-function stopOf(agent: string, namespace: string): StopAct {
+function stopOf(agent: string, namespace: string): StopAction {
   const times = { atMs: NOW_MS - 52 * MINUTE_MS, untilMs: Number.POSITIVE_INFINITY };
   return {
     kind: 'stop',

@@ -4,13 +4,13 @@ import type { StopResult } from '../../../admin/admin.ts';
 import type { Approval, PersonAnswer } from '../../../core/approval/approval.ts';
 import { type AnswerOutcome, answer } from '../../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../../core/approval/budget-question.ts';
-import type { BudgetAct, BudgetRecord, BudgetResult } from '../../../core/extra/budget-act.ts';
+import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/extra/budget-act.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/extra/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
-import type { PageState, PastActs } from '../../../core/page/page-source.ts';
+import type { ActionHistory, PageState } from '../../../core/page/page-source.ts';
 import { toAmountOf } from '../../../core/policy/value/amount.ts';
-import { activeAt, applyAct, hasEffect, type StopAct } from '../../../core/stop/stop-act.ts';
+import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core/stop/stop-act.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import type { PageSource } from '../../../page/server/page-source.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -19,7 +19,7 @@ import { bucketOf, type Scene, type SceneLimit } from './scenes.ts';
 export class ScriptedSource implements PageSource {
   readonly history: HistoryReader;
   readonly scene: Scene;
-  readonly stops: StopAct[];
+  readonly stops: StopAction[];
   readonly answers: Approval[] = [];
   readonly budgets: BudgetRecord[] = [];
   #book: readonly Approval[];
@@ -45,15 +45,15 @@ export class ScriptedSource implements PageSource {
     };
   }
 
-  activeStops(): StopAct[] {
-    return activeAt(this.stops.reduce<StopAct[]>(applyAct, []), this.#clock.wallMs());
+  activeStops(): StopAction[] {
+    return activeAt(this.stops.reduce<StopAction[]>(applyAction, []), this.#clock.wallMs());
   }
 
-  async acts(): Promise<PastActs> {
+  async acts(): Promise<ActionHistory> {
     return { stops: this.stops, answers: this.answers, budgets: this.budgets, policies: this.scene.edits };
   }
 
-  async stop(act: StopAct): Promise<StopResult> {
+  async stop(act: StopAction): Promise<StopResult> {
     if (!hasEffect(this.activeStops(), act)) return { outcome: 'unchanged' };
     this.stops.push(act);
     return { outcome: 'done' };
@@ -63,7 +63,7 @@ export class ScriptedSource implements PageSource {
     const atMs = this.#clock.wallMs();
     const first = this.answers.find(({ id }) => id === said.id);
     if (first !== undefined) return { outcome: 'unchanged', approval: first };
-    const { book, result, answered } = answer(this.#book, said, atMs);
+    const { list: book, result, answered } = answer(this.#book, said, atMs);
     this.#book = book;
     if (answered) this.answers.push(answered);
     const extra = answered && toExtraAmount(answered);
@@ -76,7 +76,7 @@ export class ScriptedSource implements PageSource {
     return findBudgets([...new Set(buckets.map(({ ruleId }) => ruleId))], () => buckets, search);
   }
 
-  async changeBudget(act: BudgetAct): Promise<BudgetResult> {
+  async changeBudget(act: BudgetAction): Promise<BudgetResult> {
     const limit = this.scene.limits.find((each) => isSame(bucketOf(each), act.bucket));
     const given = act.kind === 'undo' ? this.budgets.find((record) => record.act.id === act.of)?.act : act;
     if (limit === undefined) return { outcome: 'unknown' };

@@ -1,8 +1,8 @@
 // Uses the routes of a page as its script does.
 
-import type { ActReply, Overview, ProblemReply } from '../../../core/page/page-api.ts';
+import type { ActionReply, Overview, ProblemReply } from '../../../core/page/page-api.ts';
 
-export type Acted = Partial<ActReply & ProblemReply> & { readonly status: number };
+export type Acted = Partial<ActionReply & ProblemReply> & { readonly status: number };
 
 /** `texts`: every answer so far. */
 export function pageAt(port: number, timeZone = 'UTC', headers: Record<string, string> = {}) {

@@ -2,11 +2,11 @@
 
 import { onTestFinished } from 'vitest';
 import { answer } from '../../../core/approval/approval-list.ts';
-import type { BudgetAct } from '../../../core/extra/budget-act.ts';
+import type { BudgetAction } from '../../../core/extra/budget-act.ts';
 import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';
-import type { PageState, PastActs } from '../../../core/page/page-source.ts';
-import { applyAct, type StopAct } from '../../../core/stop/stop-act.ts';
+import type { ActionHistory, PageState } from '../../../core/page/page-source.ts';
+import { applyAction, type StopAction } from '../../../core/stop/stop-act.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
 import { createPageServer } from '../../../page/server/page-server.ts';
 import type { PageSource } from '../../../page/server/page-source.ts';
@@ -68,11 +68,16 @@ function createHistory(sums: readonly HourSum[], queries: HistoryQuery[]): Histo
 export async function startPage(
   given: Partial<PageState> = {},
   sums: HourSum[] = [],
-  past: Partial<PastActs> = {},
+  past: Partial<ActionHistory> = {},
 ) {
   const clock = createFakeClock();
   clock.setWall(NOW);
-  const world = { state: stateOf(given), reads: 0, queries: [] as HistoryQuery[], extras: [] as BudgetAct[] };
+  const world = {
+    state: stateOf(given),
+    reads: 0,
+    queries: [] as HistoryQuery[],
+    extras: [] as BudgetAction[],
+  };
   const acts = {
     budgets: [],
     policies: [],
@@ -89,11 +94,11 @@ export async function startPage(
     acts: async () => acts,
     stop: async (act) => {
       acts.stops.push(act);
-      world.state = { ...world.state, stops: applyAct(world.state.stops as StopAct[], act) };
+      world.state = { ...world.state, stops: applyAction(world.state.stops as StopAction[], act) };
       return { outcome: 'done' };
     },
     answer: async (said) => {
-      const { book, result, answered } = answer(world.state.approvals, said, clock.wallMs());
+      const { list: book, result, answered } = answer(world.state.approvals, said, clock.wallMs());
       if (answered) acts.answers.push(answered);
       world.state = { ...world.state, approvals: book.filter(({ state }) => state === 'open') };
       return result;

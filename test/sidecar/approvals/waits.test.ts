@@ -28,7 +28,7 @@ function startGate(spec: object) {
   onTestFinished(() => void vi.useRealTimers());
   const keeper: ApprovalKeeper = new ApprovalKeeper({
     clock,
-    books: new LocalApprovalStore(undefined, SILENT),
+    store: new LocalApprovalStore(undefined, SILENT),
     answered: () => undefined,
     budgets: { act: (act) => governor.changeBudget(act) },
   });

@@ -27,7 +27,7 @@ it.each([
   ['the repeat of its call', SECOND],
 ])('a yes whose reply was lost goes to %s, and to no other', async (_name, claim) => {
   const keeper = new ApprovalKeeper({
-    books: new LocalApprovalStore(undefined, SILENT),
+    store: new LocalApprovalStore(undefined, SILENT),
     clock: createClock(),
     budgets: { act: () => ({ outcome: 'unknown' }) },
     answered: () => undefined,
@@ -36,12 +36,12 @@ it.each([
   const send: ReplicaStream['send'] = async ({ message }) => {
     if (message?.case !== 'approvalRequest') return;
     const reply = await answerApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
-    desk.take({ ...reply, problem: problems.shift() ?? '' });
+    service.take({ ...reply, problem: problems.shift() ?? '' });
   };
-  const desk = new ControlApprovals(() => [{ isFull: false, send }]);
-  const { id } = await desk.consult(QUESTION, FIRST);
+  const service = new ControlApprovals(() => [{ isFull: false, send }]);
+  const { id } = await service.consult(QUESTION, FIRST);
   await keeper.answer({ id, isYes: true, by: 'bob' });
-  await expect(desk.consult(QUESTION, FIRST)).rejects.toThrow('etcd');
-  expect(await desk.consult(QUESTION, claim)).toMatchObject({ kind: 'yes', id });
-  expect(await desk.consult(QUESTION, THIRD)).toMatchObject({ kind: 'open' });
+  await expect(service.consult(QUESTION, FIRST)).rejects.toThrow('etcd');
+  expect(await service.consult(QUESTION, claim)).toMatchObject({ kind: 'yes', id });
+  expect(await service.consult(QUESTION, THIRD)).toMatchObject({ kind: 'open' });
 });

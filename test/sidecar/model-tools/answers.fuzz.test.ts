@@ -154,7 +154,7 @@ describe('a request of any shape', () => {
             hasUnmarked: true,
           });
           dialect.filterOffers(request, () => isKnown);
-          dialect.askAgain(request, { id: 'a', parts: [{}], canGoOn: true }, [{}]);
+          dialect.askAgain(request, { id: 'a', parts: [{}], canContinue: true }, [{}]);
           expect(JSON.parse(String(request.toBytes()))).toMatchObject({ 'a"b': 1 });
         },
       ),

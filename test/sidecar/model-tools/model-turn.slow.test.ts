@@ -124,7 +124,7 @@ describe.each(FORMS)('$name', (form) => {
 });
 
 describe('a withheld call', () => {
-  const goOn = (content: unknown) => ({
+  const next = (content: unknown) => ({
     messages: [
       { role: 'user', content: 'Tidy up.' },
       { role: 'assistant', content },
@@ -150,7 +150,7 @@ describe('a withheld call', () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.anthropic));
     governed.change(policyOf(['{name: slots, unit: Concurrency, max: 9}']));
-    const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, ...goOn(content) }, null, 1));
+    const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, ...next(content) }, null, 1));
     await ask(governed, PLAIN.anthropic, {}, { body, headers: { 'content-encoding': 'gzip' } });
     expect(lastEntries(governed)).toContainEqual(DELETE);
     expect(String(governed.provider.exchanges.at(-1)?.request)).toContain('\n   "content": "Bye."\n');
@@ -205,7 +205,7 @@ describe('a withheld call', () => {
       await ask(governed, PLAIN.anthropic, { output_config: { format: { type: 'json_schema' } } }),
     );
     expect(content).toMatchObject([{ type: 'thinking' }, { type: 'thinking' }, { text: '{}' }]);
-    await ask(governed, PLAIN.anthropic, goOn(content));
+    await ask(governed, PLAIN.anthropic, next(content));
     expect(lastEntries(governed).filter(({ kind }) => kind === 'call')).toEqual([DELETE, DELETE]);
   });
 

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
 import { OwnConnections } from '../../../sidecar/past/own-connections.ts';
-import { PastWatch } from '../../../sidecar/past/past-watch.ts';
+import { BypassWatch } from '../../../sidecar/past/past-watch.ts';
 import { TrafficRecord } from '../../../sidecar/past/traffic-record.ts';
 import type { PodTraffic } from '../../../wire/pod-traffic.ts';
 import { createFolder } from '../../folder.ts';
@@ -43,7 +43,7 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
         { upstream: 'openai', host: '10.0.0.9', port: 8_000, isAlone: true, networks: ['10.0.1.0/24'] },
       ];
       let reported: PodTraffic | undefined;
-      const watch = new PastWatch({
+      const watch = new BypassWatch({
         folder: folder.path,
         own,
         ownPort: 15_582,

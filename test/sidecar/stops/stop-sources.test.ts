@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { Stop } from '../../../core/policy/stop-rule.ts';
-import { toQuarantineAct } from '../../../core/runaway/quarantine.ts';
+import { toQuarantineAction } from '../../../core/runaway/quarantine.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createLifecycle } from '../../../runtime/lifecycle.ts';
 import { StopFile } from '../../../sidecar/stops/stop-file.ts';
 import { StopSources } from '../../../sidecar/stops/stop-sources.ts';
-import { actOf } from '../../core/stop/acts.ts';
+import { actionOf } from '../../core/stop/acts.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import { WORKLOAD } from '../defaults.ts';
@@ -18,8 +18,9 @@ it('people are notified of each change of a stop once, also of two in one second
     onEvent: (event) =>
       event.kind === 'stop-changed' && reported.push(event.isLifted ? 'lifted' : event.stop.reason),
   });
-  for (const reason of ['first', 'first', 'second']) sources.setActs('machine', [actOf({}, { reason })]);
-  sources.setActs('machine', []);
+  for (const reason of ['first', 'first', 'second'])
+    sources.setActions('machine', [actionOf({}, { reason })]);
+  sources.setActions('machine', []);
   expect(reported).toEqual(['first', 'second', 'lifted']);
 });
 
@@ -37,7 +38,7 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
   });
   sources.quarantine(QUARANTINE);
   expect([...held.values()].flat()).toHaveLength(1);
-  const act = toQuarantineAct(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
+  const act = toQuarantineAction(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
   for (const kind of ['stop', 'resume'] as const) await new StopFile(folder.path).append({ ...act, kind });
   const lifecycle = createLifecycle(clock);
   await sources.watchMachine(lifecycle);
@@ -68,7 +69,7 @@ it('a process that saves nothing writes for its page only to lift a saved stop',
   const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
   const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
-  const [saved, unsaved] = [actOf({ agent: 'saved' }), actOf({ agent: 'unsaved' })];
+  const [saved, unsaved] = [actionOf({ agent: 'saved' }), actionOf({ agent: 'unsaved' })];
   await file.append(saved);
   await sources.actConfirmed(unsaved);
   expect(stopped().sort()).toEqual(['saved', 'unsaved']);

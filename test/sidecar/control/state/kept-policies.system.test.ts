@@ -31,7 +31,7 @@ function stateFolder(files: Readonly<Record<string, string>> = {}): Folder {
 }
 
 /** The revision in the file; 0 while there is none. */
-function keptRevision(path: string): number {
+function savedRevision(path: string): number {
   try {
     return JSON.parse(readFileSync(path, 'utf8').split('\n')[0] ?? '').revision;
   } catch {
@@ -90,7 +90,7 @@ describe('a sidecar that is started again', () => {
       [1, 'registry'],
     ]);
     await until(
-      () => keptRevision(folder.pathOf(FILE)),
+      () => savedRevision(folder.pathOf(FILE)),
       (revision) => revision === 2,
     );
   });
@@ -130,7 +130,7 @@ it('a sidecar that is killed has kept its policies', async () => {
   const settings = { state: folder.path, control: { addresses: [control.address], isEncrypted: false } };
   const killed = await startSidecarProcess('', {}, settings);
   await until(
-    () => keptRevision(folder.pathOf(FILE)),
+    () => savedRevision(folder.pathOf(FILE)),
     (revision) => revision === 1,
   );
   killed.kill();
@@ -153,7 +153,7 @@ it('policies for which a disk has no room are active, and those before stay kept
   onTestFinished(async () => void (await sidecar.close()));
   // The disk as the process sees it.
   const state = `/proc/${sidecar.pid}/root${folder.path}/state`;
-  const revisionThere = (): number => keptRevision(`${state}/${FILE}`);
+  const revisionThere = (): number => savedRevision(`${state}/${FILE}`);
   await until(revisionThere, (revision) => revision === 1);
   control.send([LARGE]);
   await until(sidecar.readiness, (said) => said.includes('Revision 2 is active.'));
@@ -188,7 +188,7 @@ describe('a file that cannot be used is ignored with one line in the log, and re
     expect(warnings).toEqual(['kept policies cannot be used and are ignored']);
     expect(control.hellos.map(({ revision }) => Number(revision))).toEqual([0]);
     await until(
-      () => keptRevision(folder.pathOf(FILE)),
+      () => savedRevision(folder.pathOf(FILE)),
       (revision) => revision === 1,
     );
   });

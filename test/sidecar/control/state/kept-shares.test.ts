@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { SavedShares } from '../../../../core/lease/sidecar/share-holder.ts';
-import { KeptShareFile } from '../../../../sidecar/control/state/kept-shares.ts';
+import { SavedShareFile } from '../../../../sidecar/control/state/kept-shares.ts';
 import { createRate, MINUTE_MS } from '../../../core/lease/figures.ts';
 import { allowedOf } from '../../../core/lease/meter.ts';
 import { SharedWorld } from '../../../core/lease/shared-world.ts';
@@ -18,9 +18,9 @@ beforeEach(() => {
 });
 afterEach(() => folder.remove());
 
-function open(): KeptShareFile {
+function open(): SavedShareFile {
   const say = (...line: unknown[]): void => void said.push(line);
-  return new KeptShareFile(folder.path, { debug: say, info: say, warn: say, error: say });
+  return new SavedShareFile(folder.path, { debug: say, info: say, warn: say, error: say });
 }
 
 it('the next start reads what was written last of each shard', () => {

@@ -6,7 +6,7 @@ import { createTelemetry } from '../../../../runtime/telemetry.ts';
 import { createMetrics } from '../../../../sidecar/metrics.ts';
 import { toPodRoutes } from '../../../../sidecar/past/destinations.ts';
 import { OwnConnections } from '../../../../sidecar/past/own-connections.ts';
-import { PastWatch } from '../../../../sidecar/past/past-watch.ts';
+import { BypassWatch } from '../../../../sidecar/past/past-watch.ts';
 import { TrafficRecord } from '../../../../sidecar/past/traffic-record.ts';
 import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
@@ -26,7 +26,7 @@ export async function startWatch(url: string, folder: string, ownPort: number): 
     console,
   );
   const record = await TrafficRecord.open(join(folder, String(process.pid)), clock, SILENT);
-  const watch = new PastWatch({
+  const watch = new BypassWatch({
     folder: '/proc/net',
     own: new OwnConnections(clock),
     ownPort,

@@ -38,7 +38,7 @@ export class MessageReader implements ToolCallReader {
       id: this.#id,
       parts,
       container: textOf(mapOf(this.#container).id),
-      canGoOn: this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn',
+      canContinue: this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn',
     };
   }
 

@@ -34,8 +34,8 @@ export class MessageRewriter implements AnswerRewriter {
     });
   }
 
-  goOn(): void {
-    this.#numbers.goOn();
+  next(): void {
+    this.#numbers.next();
     this.#isFirst = false;
     this.#closing = [];
   }

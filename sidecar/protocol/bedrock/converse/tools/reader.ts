@@ -33,7 +33,7 @@ export class ConverseReader implements ToolCallReader {
 
   get answer(): ModelAnswer {
     const hasStopped = this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn';
-    return { id: '', parts: [...this.#parts.values()], canGoOn: hasStopped && !this.#lacksPart };
+    return { id: '', parts: [...this.#parts.values()], canContinue: hasStopped && !this.#lacksPart };
   }
 
   read(event: JsonObject): ToolCall[] {

@@ -30,10 +30,10 @@ export class ConverseRewriter implements AnswerRewriter {
     });
   }
 
-  goOn(): void {
+  next(): void {
     this.#closing = [];
     this.#isFirst = false;
-    this.#numbers.goOn();
+    this.#numbers.next();
   }
 
   end(hasCalls: boolean): JsonObject[] {

@@ -31,7 +31,11 @@ export class ContentReader implements ToolCallReader {
   }
 
   get answer(): ModelAnswer {
-    return { id: this.#id, parts: this.#parts, canGoOn: !this.#hasChoices && this.#finishReason === 'STOP' };
+    return {
+      id: this.#id,
+      parts: this.#parts,
+      canContinue: !this.#hasChoices && this.#finishReason === 'STOP',
+    };
   }
 
   read({ responseId, candidates }: JsonObject): ToolCall[] {

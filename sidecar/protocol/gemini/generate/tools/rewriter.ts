@@ -30,7 +30,7 @@ export class ContentRewriter implements AnswerRewriter {
     });
   }
 
-  goOn(): void {
+  next(): void {
     const parts = this.#closing.flatMap(({ candidates }) => mapsOf(candidates).flatMap(partsOf));
     this.#carried = parts.filter(({ text }) => text !== '');
     this.#closing = [];

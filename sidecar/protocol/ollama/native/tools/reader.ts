@@ -10,18 +10,18 @@ export class NativeChatReader implements ToolCallReader {
   readonly #calls: JsonObject[] = [];
   #content = '';
   #thinking = '';
-  #canGoOn = false;
+  #canContinue = false;
 
   get answer(): ModelAnswer {
     const message = { role: 'assistant', content: this.#content, thinking: this.#thinking || undefined };
-    return { id: '', parts: [message, ...this.#calls], canGoOn: this.#canGoOn };
+    return { id: '', parts: [message, ...this.#calls], canContinue: this.#canContinue };
   }
 
   read({ message, done, done_reason: reason = 'stop' }: JsonObject): ToolCall[] {
     const { content, thinking, tool_calls: calls } = mapOf(message);
     this.#content += textOf(content);
     this.#thinking += textOf(thinking);
-    this.#canGoOn ||= done === true && reason === 'stop';
+    this.#canContinue ||= done === true && reason === 'stop';
     return mapsOf(calls).map((part) => {
       this.#calls.push(part);
       const { name, arguments: args } = mapOf(part.function);

@@ -19,7 +19,7 @@ export class NativeChatRewriter implements AnswerRewriter {
     });
   }
 
-  goOn(): void {
+  next(): void {
     this.#carried = this.#closing.map(({ message }) => textOf(mapOf(message).content)).join('');
     this.#closing = [];
   }

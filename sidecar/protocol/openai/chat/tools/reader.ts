@@ -44,8 +44,8 @@ export class ChatReader implements ToolCallReader {
   }
 
   get answer(): ModelAnswer {
-    const canGoOn = !this.#hasChoices && WHOLE.has(this.#finishReason);
-    return { id: this.#id, parts: [this.#message, ...this.#calls], canGoOn };
+    const canContinue = !this.#hasChoices && WHOLE.has(this.#finishReason);
+    return { id: this.#id, parts: [this.#message, ...this.#calls], canContinue };
   }
 
   read(event: JsonObject): ToolCall[] {
@@ -71,7 +71,7 @@ export class ChatReader implements ToolCallReader {
   #finish(choice: number): ToolCall[] {
     if (this.#finishesEarly) return [];
     const calls = this.#open.filter((call) => call.choice === choice).map(toCall);
-    this.#finishesEarly = calls.some(mayGoOn);
+    this.#finishesEarly = calls.some(mayContinue);
     if (this.#finishesEarly) return [];
     this.#open = this.#open.filter((call) => call.choice !== choice);
     return calls;
@@ -111,7 +111,7 @@ function isBlank({ id, function: given, custom }: JsonObject): boolean {
   return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
 }
 
-function mayGoOn({ part, args }: ToolCall): boolean {
+function mayContinue({ part, args }: ToolCall): boolean {
   return isMap(part.function) && (args === undefined || !part.function.arguments);
 }
 

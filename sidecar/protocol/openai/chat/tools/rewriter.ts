@@ -42,7 +42,7 @@ export class ChatRewriter implements AnswerRewriter {
     ];
   }
 
-  goOn(): void {
+  next(): void {
     this.#isFirst = false;
     this.#closing = [];
   }

@@ -31,7 +31,7 @@ export class ResponseReader implements ToolCallReader {
   }
 
   get answer(): ModelAnswer {
-    return { id: this.#id, parts: this.#items, canGoOn: this.#isCompleted };
+    return { id: this.#id, parts: this.#items, canContinue: this.#isCompleted };
   }
 
   read(event: JsonObject): ToolCall[] {

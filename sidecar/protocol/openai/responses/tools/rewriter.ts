@@ -37,8 +37,8 @@ export class ResponseRewriter implements AnswerRewriter {
     return rewritten.map((event) => this.#numbered(event));
   }
 
-  goOn(): void {
-    this.#numbers.goOn();
+  next(): void {
+    this.#numbers.next();
     this.#notices.clear();
     this.#last = undefined;
   }
