@@ -11,8 +11,8 @@ import { AMOUNTS, HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour
 import { startEtcd } from '../examples/cluster/etcd.ts';
 import { USAGE_PREFIX } from '../operator/history/history-layout.ts';
 import { FOLD_MS, foldJournal } from '../operator/history/journal-fold.ts';
+import { UsageIntake } from '../operator/history/replica-history.ts';
 import { StoredHistory } from '../operator/history/stored-history.ts';
-import { UsageIntake } from '../operator/history/usage-intake.ts';
 import { createEtcdStore } from '../operator/store/etcd-store.ts';
 import type { Store } from '../operator/store/store.ts';
 import { createClock } from '../runtime/clock.ts';

@@ -5,16 +5,17 @@ import type { LimitRule } from '../core/policy/plan.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
-import { BudgetRegister } from './budgets/budget-register.ts';
+import { ANSWERS } from './approvals/stored-books.ts';
+import { ACTIONS_PREFIX, BudgetRegister, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';
 import { BudgetWorker } from './budgets/budget-worker.ts';
 import { WriteOffRecorder } from './budgets/write-off-recorder.ts';
 import { ReplicaHistory } from './history/replica-history.ts';
 import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
+import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { PageData } from './page/page-data.ts';
 import { PolicyFlow } from './policy-flow.ts';
-import { PRUNE_MS, pruneHistories } from './prune-histories.ts';
 import { createReplicaAdmin, type ReplicaAdmin } from './replica-admin.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
@@ -28,11 +29,17 @@ import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
 import { ReplicaStops } from './stops/replica-stops.ts';
 import { StopRegister } from './stops/stop-register.ts';
-import type { StoreHealth } from './store/store.ts';
+import { MAX_WRITE_CHANGES, type Store, type StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
 
 /** Interval at which long-missing sidecars and expired tasks are deleted. */
 const SWEEP_MS = 10_000;
+
+/** Records kept for each history. */
+export const MAX_RECORDS = 10_000;
+
+/** Pruning reads all records, so it runs rarely. */
+const PRUNE_MS = 600_000;
 
 /** A replica and its parts. It owns no shard before `join`. */
 export class ControlReplica implements ClaimUser {
@@ -306,6 +313,24 @@ export class ControlReplica implements ClaimUser {
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
     } catch (error) {
       log.debug('failed to reconcile the sidecar registers', { error });
+    }
+  }
+}
+
+// Prunes the histories of approval answers, budget changes, write-offs and sent notices in etcd. They need a bound: a
+// webhook that approves automatically adds a record for every call.
+
+/** Deletes all but the newest. Rejects with the Problems of the store. */
+export async function pruneHistories(store: Store): Promise<void> {
+  for (const prefix of [ANSWERS, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
+    const { entries } = await store.read(prefix);
+    const old = entries.toSorted((a, b) => b.modRevision - a.modRevision).slice(MAX_RECORDS);
+    while (old.length > 0) {
+      const part = old.splice(-MAX_WRITE_CHANGES);
+      await store.write(
+        part.map(({ key, modRevision }) => ({ kind: 'unchanged', key, modRevision })),
+        part.map(({ key }) => ({ kind: 'delete', key })),
+      );
     }
   }
 }

@@ -1,6 +1,6 @@
 // The metrics of a process as one table, and an instrument for each of its rows.
 
-import { createEventLoopDelay } from './event-loop-delay.ts';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { MetricDefinition } from './metric-definition.ts';
 import type { Counter, Gauge, Histogram, Telemetry } from './telemetry.ts';
 
@@ -17,6 +17,12 @@ type InstrumentOf<D extends MetricDefinition> = D['type'] extends 'counter'
 export type Instruments<Table extends MetricsTable> = {
   readonly [Name in keyof Table]: InstrumentOf<Table[Name]>;
 };
+
+/** Delay beyond the sampling interval in milliseconds, since the previous reading. */
+type EventLoopDelay = { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number };
+
+const RESOLUTION_MS = 20;
+const NANOS_PER_MS = 1_000_000;
 
 /** Defines every metric of a table. Call it once per Telemetry. */
 export function createInstruments<Table extends MetricsTable>(
@@ -72,4 +78,26 @@ export function observeProcess(
     set({ statistic: 'p99' }, delay.p99Ms / 1_000);
     set({ statistic: 'max' }, delay.maxMs / 1_000);
   });
+}
+
+// Measures event loop delay. Sampling starts at the first reading, so a process that is never scraped runs no timer.
+
+/** A function that returns the delay since its previous call; zeros the first time. */
+export function createEventLoopDelay(): () => EventLoopDelay {
+  let histogram: ReturnType<typeof monitorEventLoopDelay> | undefined;
+  const beyondResolution = (nanos: number): number => Math.max(0, nanos / NANOS_PER_MS - RESOLUTION_MS);
+  return () => {
+    if (histogram === undefined) {
+      histogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+      histogram.enable();
+      return { p50Ms: 0, p99Ms: 0, maxMs: 0 };
+    }
+    const delay = {
+      p50Ms: beyondResolution(histogram.percentile(50)),
+      p99Ms: beyondResolution(histogram.percentile(99)),
+      maxMs: beyondResolution(histogram.max),
+    };
+    histogram.reset();
+    return delay;
+  };
 }

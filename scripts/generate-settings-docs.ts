@@ -1,7 +1,7 @@
 // Writes docs/settings.md from the tables of settings: node scripts/generate-settings-docs.ts
 
 import { writeFileSync } from 'node:fs';
-import { CONTROL_PAGE_SETTINGS } from '../cli/control/control-page.ts';
+import { CONTROL_PAGE_SETTINGS } from '../cli/control/control.ts';
 import { MEMBER_SETTINGS, SERVER_SETTINGS } from '../cli/team/settings.ts';
 import { CONTROL_SETTINGS } from '../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../operator/inject/injection-settings.ts';

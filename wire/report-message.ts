@@ -20,7 +20,7 @@ import {
   WITH_CACHE_READS,
 } from '../core/call/unit.ts';
 import type { Sums } from '../core/chain/decide-request.ts';
-import type { HeldLease, LeaseReport } from '../core/lease/protocol/old-lease-messages.ts';
+import type { BucketPart, HeldLease, LeaseReport } from '../core/lease/protocol/old-lease-messages.ts';
 import {
   REPORT_BOUNDS,
   type ReserveEnd,
@@ -36,17 +36,18 @@ import {
   type Ask as AskMessage,
   AskSchema,
   type AskTopUp,
+  type BucketPartSchema,
   ConnectRequestSchema,
   type HeldLease as HeldLeaseMessage,
   type LeaseReport as LeaseReportMessage,
   type LeaseReportSchema,
   type OutputCap as OutputCapMessage,
   type OutputCapSchema,
+  type BucketPart as PartMessage,
   type ShardReport,
   ShardReportSchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
-import { readPart, toPartMessage } from './bucket-part-message.ts';
 import { readCall, readRules } from './call-message.ts';
 import { readAmount, readList, readWhole } from './field.ts';
 import {
@@ -332,5 +333,18 @@ function readHeld({ call, part, floor }: HeldLeaseMessage): HeldLease {
     call: readCall('leases.before.call', call),
     part: readPart('leases.before.part', part),
     floor: readPart('leases.before.floor', floor),
+  };
+}
+
+/** Encodes a `BucketPart`. */
+function toPartMessage({ milliPerS, burst }: BucketPart): MessageInitShape<typeof BucketPartSchema> {
+  return { milliPerS: BigInt(milliPerS), burst: BigInt(burst) };
+}
+
+/** Decodes a `BucketPart`; a missing message gives zeros. Throws a Problem (INVALID). */
+function readPart(field: string, message: PartMessage | undefined): BucketPart {
+  return {
+    milliPerS: readWhole(`${field}.milli_per_s`, message?.milliPerS ?? 0),
+    burst: readWhole(`${field}.burst`, message?.burst ?? 0),
   };
 }

@@ -4,21 +4,37 @@ import { access, constants } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
+import { PAGE_PORT as USUAL_PORT } from '../../operator/kube/page/page-settings.ts';
 import { createOperatorLog } from '../../operator/operator-log.ts';
+import type { ReplicaPage } from '../../operator/page/replica-page.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { writeHostPort } from '../../runtime/setting-parsers.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
+import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { systemUser } from '../command/system-user.ts';
-import { chooseConfirmation } from '../confirm/shown-code.ts';
+import { CONFIRMATION, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { describeProblems } from '../policy/check.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
-import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
+import { PAGE_PORT } from '../serve/local-page.ts';
+
+const HOST = '127.0.0.1';
+
+export const CONTROL_PAGE_SETTINGS = {
+  pagePort: {
+    ...PAGE_PORT,
+    doc: `Port of the page, on ${HOST}; 0 = any, off = no page. By default ${USUAL_PORT}, or any if that is taken.`,
+  },
+  confirmation: {
+    ...CONFIRMATION,
+    doc: 'Who may use the buttons of the page: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
+  },
+} as const;
 
 const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
 
@@ -130,4 +146,22 @@ function describe(error: unknown): string {
     return `port ${port} is taken; choose others with --listen, --health and --page-port`;
   if (error instanceof Problem) return error.message;
   return error instanceof Error ? error.message : 'could not start';
+}
+
+// The web page of `flyball control`. Like that of `serve`, it listens on loopback and requires the confirmation code.
+
+/** `port` is undefined if the user has not set one. */
+function toControlPage(
+  port: number | 'off' | undefined,
+  confirmation: Confirmation,
+): ReplicaPage | undefined {
+  if (port === 'off') return undefined;
+  const access = createLoopbackAccess(confirmation, systemUser());
+  return { address: { host: HOST, port: port ?? USUAL_PORT }, mayMove: port === undefined, access };
+}
+
+/** Lines for the terminal; '' without a page. */
+function describePage(port: number | undefined, confirmation: Confirmation): string {
+  if (port === undefined) return '';
+  return `flyball control: the page is at http://${HOST}:${port}/\n${describeCode(confirmation)}`;
 }

@@ -1,15 +1,14 @@
 // Checks that the CustomResourceDefinitions exist and have all policy fields.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
-import { mapOf } from '../../core/common/plain-value.ts';
+import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
-import { POLICY_KINDS } from '../../core/policy/description.ts';
+import { API_VERSION, POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 import type { Check, ClusterSnapshot } from './check.ts';
 import { INSTALL, operatorsOf } from './components.ts';
 import { whereOf } from './policy-words.ts';
-import { type FieldSchema, missingFields, specSchemaOf, unknownFields } from './schema.ts';
 
 const APPLY = 'kubectl apply --server-side --force-conflicts -f crds/';
 
@@ -24,6 +23,16 @@ const missing: Check = {
       // Helm does not adopt a definition that another tool created.
       fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
+};
+
+/** An OpenAPI schema from a CustomResourceDefinition. */
+type FieldSchema = Readonly<Record<string, unknown>>;
+
+/** A field that the schema lacks, with the field names that are valid at its position. */
+type UnknownField = {
+  readonly path: string;
+  readonly name: string;
+  readonly known: readonly string[];
 };
 
 const old: Check = {
@@ -82,4 +91,38 @@ function schemaOf({ definitions }: ClusterSnapshot, kind: string): FieldSchema |
 /** The annotation may have been edited by hand, so it may not be JSON. */
 function readJson(text: unknown): unknown {
   return parseJsonText(String(text));
+}
+
+/** The schema of `spec` in a definition; undefined if it has none for our API version. */
+function specSchemaOf(definition: Readonly<Record<string, unknown>>): FieldSchema | undefined {
+  const version = listOf(mapOf(definition.spec).versions)
+    .map(mapOf)
+    .find(({ name }) => `${mapOf(definition.spec).group}/${name}` === API_VERSION);
+  const { spec } = mapOf(mapOf(mapOf(version?.schema).openAPIV3Schema).properties);
+  return isMap(spec) ? spec : undefined;
+}
+
+/** Fields of `value` that the schema does not have. */
+function unknownFields(value: unknown, schema: FieldSchema, path: string): readonly UnknownField[] {
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => unknownFields(item, mapOf(schema.items), `${path}[${at}]`));
+  if (!isMap(value) || !isMap(schema.properties)) return [];
+  const { properties } = schema;
+  return Object.entries(value).flatMap(([name, field]): readonly UnknownField[] =>
+    Object.hasOwn(properties, name)
+      ? unknownFields(field, mapOf(properties[name]), `${path}.${name}`)
+      : [{ path: `${path}.${name}`, name, known: Object.keys(properties) }],
+  );
+}
+
+/** The paths of the fields that are in `expected` but not in `actual`. */
+function missingFields(expected: FieldSchema, actual: FieldSchema, path: string): readonly string[] {
+  const items = isMap(expected.items) ? missingFields(expected.items, mapOf(actual.items), path) : [];
+  const known = mapOf(actual.properties);
+  const fields = Object.entries(mapOf(expected.properties)).flatMap(([name, field]) =>
+    Object.hasOwn(known, name)
+      ? missingFields(mapOf(field), mapOf(known[name]), `${path}.${name}`)
+      : [`${path}.${name}`],
+  );
+  return [...items, ...fields];
 }

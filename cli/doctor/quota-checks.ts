@@ -9,13 +9,16 @@ import {
   type ResourceQuota,
   scopesOf,
 } from '../../operator/inject/namespace-bounds.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { amountsOf, qosClassOf } from '../../operator/inject/pod-resources.ts';
 import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
+import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { fitSidecar, type NoRoom, type WantedResources } from '../../operator/inject/sidecar-resources.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
-import { operatorsOf, variableOf } from './components.ts';
-import { type PlannedPods, plannedPods } from './planned-pods.ts';
-import type { PodResource } from './resources.ts';
+import { byWorkload, livePods, operatorsOf, variableOf } from './components.ts';
+import { decide } from './injection-checks.ts';
+import type { PodResource, WorkloadResource } from './resources.ts';
 
 const rangeWithoutRoom: Check = {
   name: 'limit-range-without-room',
@@ -49,6 +52,22 @@ const quotaWithoutRoom: Check = {
 };
 
 export const QUOTA_CHECKS: readonly Check[] = [rangeWithoutRoom, quotaWithoutRoom];
+
+/** The pods of one workload. */
+type PlannedPods = {
+  readonly namespace: string;
+  /** TYPE/NAME. */
+  readonly workload: string;
+  readonly count: number;
+  /** Whether a rolling update starts a new pod before it ends an old one. */
+  readonly surges: boolean;
+  readonly withoutSidecar: PodResource['spec'];
+  /** The same as `withoutSidecar` for pods that get none. */
+  readonly withSidecar: PodResource['spec'];
+  readonly noRoom?: NoRoom;
+};
+
+type Workload = Pick<PlannedPods, 'workload' | 'count' | 'surges'> & { readonly pod: PodResource };
 
 /** The planned pods of the namespaces that have one of these objects. Empty if Flyball is not installed. */
 function plannedIn(
@@ -123,4 +142,54 @@ function isInScope(
     default:
       return false;
   }
+}
+
+/** Deployments and StatefulSets are counted by their templates, other workloads by their current pods. */
+function plannedPods(cluster: ClusterSnapshot, namespace: string, wanted: WantedResources): PlannedPods[] {
+  const isHere = ({ metadata }: PodResource | WorkloadResource): boolean => metadata.namespace === namespace;
+  const declared = [
+    ...cluster.deployments.filter(isHere).map((each) => ofTemplate('deployment', each)),
+    ...cluster.statefulSets.filter(isHere).map((each) => ofTemplate('statefulset', each)),
+  ];
+  const others = byWorkload(livePods(cluster).filter(isHere))
+    .filter(({ workload }) => !declared.some((each) => each.workload === workload))
+    .map(({ workload, pods }): Workload => ({ workload, count: pods.length, surges: false, pod: pods[0] }));
+  return [...declared, ...others].map(({ pod, ...workload }) => ({
+    namespace,
+    ...workload,
+    ...specsOf(cluster, pod, wanted),
+  }));
+}
+
+function ofTemplate(type: 'deployment' | 'statefulset', { metadata, spec }: WorkloadResource): Workload {
+  const { replicas = 1, strategy, template } = spec;
+  const { labels, annotations } = template.metadata ?? {};
+  const mayGrow =
+    strategy?.type !== 'Recreate' && Number.parseInt(`${strategy?.rollingUpdate?.maxSurge}`, 10) !== 0;
+  return {
+    workload: `${type}/${metadata.name}`,
+    count: replicas,
+    surges: type === 'deployment' && replicas > 0 && mayGrow,
+    pod: {
+      metadata: { ...metadata, labels: labels ?? {}, annotations: annotations ?? {} },
+      spec: template.spec,
+    },
+  };
+}
+
+function specsOf(
+  cluster: ClusterSnapshot,
+  pod: PodResource,
+  wanted: WantedResources,
+): Pick<PlannedPods, 'withoutSidecar' | 'withSidecar' | 'noRoom'> {
+  const { spec, metadata } = pod;
+  const initContainers = (spec.initContainers ?? []).filter(({ name }) => name !== SIDECAR);
+  const asItIs = { withoutSidecar: { ...spec, initContainers }, withSidecar: spec };
+  if (decide(cluster, pod).kind !== 'injected') return asItIs;
+  const cpuLimit = metadata.annotations?.[POD_KEYS.cpuLimit.key] ?? wanted.cpuLimit;
+  const fitted = fitSidecar(spec, { ...wanted, cpuLimit }, boundsIn(metadata.namespace, cluster));
+  if (fitted.kind === 'no-room') return { ...asItIs, noRoom: fitted };
+  const sidecar = { name: SIDECAR, restartPolicy: 'Always', resources: fitted.sidecar };
+  const resources = fitted.patch[0]?.value ?? null;
+  return { ...asItIs, withSidecar: { ...spec, resources, initContainers: [sidecar, ...initContainers] } };
 }

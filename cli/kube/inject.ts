@@ -1,11 +1,15 @@
 // `kubectl flyball inject -f FILE`: adds the sidecar to workloads, with the settings of the cluster's installation.
 
 import type { LabelSet } from '../../core/policy/value/selector.ts';
-import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
+import {
+  boundsIn,
+  type LimitRange,
+  type NamespaceBounds,
+  type ResourceQuota,
+} from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { LabelledResource } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject/inject.ts';
-import { readBounds } from './bounds.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -47,3 +51,12 @@ export const clusterInject = clusterCommand({
     });
   },
 });
+
+/** Reads them from all namespaces. A list is empty if the user may not read it. */
+async function readBounds(kubectl: Kubectl): Promise<NamespaceBounds> {
+  const [limitRanges, resourceQuotas] = await Promise.all([
+    kubectl.list<LimitRange>(['limitranges']).catch(() => []),
+    kubectl.list<ResourceQuota>(['resourcequotas']).catch(() => []),
+  ]);
+  return { limitRanges, resourceQuotas };
+}

@@ -3,7 +3,7 @@
 import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import type { DatedPrice, PriceBook } from '../../core/price/list/price-book.ts';
-import { ANY_VARIANT, type Price, type TierPrice } from '../../core/price/price.ts';
+import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../../core/price/price.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import { type UnpricedModels, versionsFor } from '../../sidecar/meter/prices.ts';
@@ -14,7 +14,6 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { readPriceBook } from './price-book.ts';
-import { toPriceJson } from './price-json.ts';
 
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
@@ -228,4 +227,59 @@ function detailRows(price: Price): string[][] {
 
 function lines(head: readonly string[], rows: readonly (readonly string[])[], style: OutputStyle): string {
   return `${tableLines({ head, words: 1 }, rows, style).join('\n')}\n`;
+}
+
+/**
+ * Amounts are decimal strings in USD. What a model does not have is left out. A price file has only the input price
+ * of a tier, and one step of long context.
+ */
+function toPriceJson(price: Price): object {
+  const { unitMicros, maxInputTokens, maxOutputTokens } = price;
+  return {
+    ...(!price.isWithoutTokens && tokenPrices(price)),
+    perMCharacters: unitPrice(unitMicros?.character),
+    perAudioHour: unitPrice(unitMicros?.audioMs),
+    perImage: unitPrice(unitMicros?.image),
+    perVideoSecond: unitPrice(unitMicros?.videoSecond),
+    maxInputTokens,
+    maxOutputTokens,
+  };
+}
+
+function tokenPrices(price: Price): object {
+  const { media, webSearchMicros, fileSearchMicros } = price;
+  const [longContext] = price.longContext;
+  const tiers = new Map([...price.tiers].map(([name, tier]) => [name, tier.inputMicrosPerMTok]));
+  return {
+    ...basicPrices(price),
+    cacheWritePerMTok: toUsd(price.cacheWriteMicrosPerMTok),
+    hourCacheWritePerMTok: toUsd(price.hourCacheWriteMicrosPerMTok),
+    longContext: longContext && {
+      aboveInputTokens: longContext.aboveInputTokens,
+      inputPerMTok: toUsd(longContext.inputMicrosPerMTok),
+      outputPerMTok: toUsd(longContext.outputMicrosPerMTok),
+    },
+    tierInputPerMTok: tiers.size === 0 ? undefined : toUsdByName(tiers),
+    regionalSurchargePercent: price.regionalSurchargePercent || undefined,
+    perWebSearch: webSearchMicros === 0 ? undefined : toUsd(webSearchMicros),
+    perFileSearch: fileSearchMicros === 0 ? undefined : toUsd(fileSearchMicros),
+    ...Object.fromEntries(MEDIA.map((name) => [name, media?.[name] && basicPrices(media[name])])),
+  };
+}
+
+function basicPrices(price: MediumRates): object {
+  return {
+    inputPerMTok: toUsd(price.inputMicrosPerMTok),
+    cachedInputPerMTok: toUsd(price.cachedInputMicrosPerMTok),
+    outputPerMTok: toUsd(price.outputMicrosPerMTok),
+  };
+}
+
+function unitPrice(variants: ReadonlyMap<string, number> | undefined): string | object | undefined {
+  const only = variants?.size === 1 ? variants.get(ANY_VARIANT) : undefined;
+  return only === undefined ? variants && toUsdByName(variants) : toUsd(only);
+}
+
+function toUsdByName(micros: ReadonlyMap<string, number>): object {
+  return Object.fromEntries([...micros].map(([name, amount]) => [name, toUsd(amount)]));
 }

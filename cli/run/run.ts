@@ -1,18 +1,28 @@
 // `flyball run -- COMMAND...`: governs one command, with its own sidecar or with a shared one.
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { startCertifier } from '../../sidecar/capture/certifier.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import { isUsed, type NamedUpstreams, standardProviders } from '../../wire/base-urls.ts';
+import { setupHintOf } from '../../wire/clients.ts';
 import { type CommandCapture, captureCommand } from '../capture/capture-command.ts';
-import { CAPTURE, findAgentCas } from '../capture/capture-setting.ts';
+import { CAPTURE, type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
 import { hasOldNode } from '../capture/old-node.ts';
-import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { describeUnclearProviders } from '../serve/environment.ts';
+import {
+  describeUnclearProviders,
+  findBedrockFix,
+  governedEnvironment,
+  grpcEnvironment,
+  withForwardProxy,
+} from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -20,13 +30,12 @@ import { MEMBER_SETTINGS, memberProblem } from '../team/settings.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';
-import { clientLimitsProblem } from './client-limits.ts';
-import { toCommandEnvironment } from './command-environment.ts';
+import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
-import { withGeminiApiBase } from './gemini-api-base.ts';
+import { geminiApiBase, withGeminiApiBase } from './gemini-api-base.ts';
+import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
-import { describeUngoverned } from './ungoverned.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -71,6 +80,19 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'cert',
   'key',
 ]);
+
+type GovernedCommand = {
+  readonly settings: {
+    readonly upstreams: NamedUpstreams | undefined;
+    readonly capture: CaptureMode;
+    readonly clientLimits: boolean;
+  };
+  readonly rest: readonly string[];
+  readonly terminal: Terminal;
+};
+
+/** Under `--capture off` these providers keep their base URLs, unless the user names them. */
+const ONLY_WITH_CAPTURE: ReadonlySet<string> = new Set(['aws-anthropic', 'azure-anthropic']);
 
 /** Governs one command. */
 export const run: Command<typeof TABLE> = {
@@ -169,6 +191,34 @@ export const run: Command<typeof TABLE> = {
   },
 };
 
+const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
+  baseUrlVariables.slice(0, 1),
+);
+
+const OLLAMA_HINTS = {
+  off: 'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
+  on: 'flyball: if a native program calls Ollama, set OLLAMA_HOST=127.0.0.1:11434\n',
+} as const;
+
+const CAPTURE_LEADS = {
+  hooks:
+    'a native program needs --capture all, and a host that is not in docs/capture.md needs --upstream NAME=API+URL',
+  all: 'if it calls a host that is not in docs/capture.md, name that with --upstream NAME=API+URL',
+} as const;
+
+/** Variables that give an AWS SDK a region or credentials. */
+const AWS_VARIABLE =
+  /^AWS_(?:(?:DEFAULT_)?REGION|PROFILE|ACCESS_KEY_ID|ROLE_ARN|CONFIG_FILE|SHARED_CREDENTIALS_FILE|CONTAINER_CREDENTIALS_\w+)$/;
+
+/** What `flyball run` was given. */
+type EndedCommand = {
+  readonly words: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  readonly upstreams: NamedUpstreams | undefined;
+  readonly isJoined: boolean;
+  readonly capture: CaptureMode;
+};
+
 /** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
 function withCapturedHosts(
   settings: RunInvocation['settings'],
@@ -248,4 +298,55 @@ function describeEnd(
     capture: settings.capture,
   };
   return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
+}
+
+/** The user's environment, with its base URLs at the sidecar. */
+function toCommandEnvironment(
+  { settings: { upstreams, capture, clientLimits }, rest, terminal }: GovernedCommand,
+  { url, providers, proxy, grpcTarget }: Extract<CommandGovernor, { kind: 'found' }>,
+): NodeJS.ProcessEnv {
+  const isCaptured = capture !== 'off';
+  const overridden = providers.filter(
+    ({ name }) => isCaptured || upstreams?.has(name) || !ONLY_WITH_CAPTURE.has(name),
+  );
+  // Gemini CLI runs in Node, so with an API key it needs no base URL to be captured.
+  const ofGemini =
+    isCaptured && terminal.env.GEMINI_API_KEY ? { ...terminal, err: () => undefined } : terminal;
+  const env = geminiEnvironment(rest, ofGemini, {
+    ...withForwardProxy(governedEnvironment(terminal.env, url, overridden, upstreams), proxy),
+    ...(isCaptured && geminiApiBase(url, upstreams, terminal.env)),
+    ...grpcEnvironment(grpcTarget),
+  });
+  return clientLimits ? clientLimitsEnvironment(env) : env;
+}
+
+/** Says how to point the agent at the sidecar; '' if any call arrived. */
+export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
+  // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
+  if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
+  const { words, env, upstreams, isJoined, capture } = command;
+  const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
+  const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
+  const lead = setupHintOf(words);
+  const ofOllama =
+    lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
+  return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
+}
+
+/** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */
+function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
+  return PROVIDERS.some(
+    (provider) => provider.name === 'ollama' && !isUsed(provider, env) && !upstreams?.has('ollama'),
+  );
+}
+
+function mayCallAws(env: NodeJS.ProcessEnv): boolean {
+  if (Object.keys(env).some((name) => env[name] && AWS_VARIABLE.test(name))) return true;
+  return env.HOME !== undefined && existsSync(join(env.HOME, '.aws'));
+}
+
+/** Built lazily: loading the locale data takes 50 ms and some memory. */
+function usualLead(): string {
+  const names = new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(VARIABLES);
+  return `an agent must read its address from ${names}`;
 }

@@ -229,7 +229,7 @@ class RunawayAgent {
     return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
   }
 
-  /** See sidecar/steps/runaways/judged-call.ts. */
+  /** See sidecar/steps/runaways/runaway-steps.ts. */
   #call(): void {
     const { sidecar, caller, anomaly } = this.#world;
     const turn = { length: 1 + 2 * this.#calls, news: this.#calls === 0 ? [] : SAME_RESULT };

@@ -1,7 +1,11 @@
 // `flyball suggest FILE...`: limits to start with, from the decision log of a run.
 
+import { stat } from 'node:fs/promises';
 import { parse } from 'yaml';
 import type { Unit } from '../../core/call/unit.ts';
+import { parsePolicies } from '../../core/policy/parse.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/price/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
 import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
@@ -10,11 +14,14 @@ import { boolean, type SettingParser } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
-import { outStyle } from '../command/output-style.ts';
+import { outStyle, PLAIN } from '../command/output-style.ts';
+import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
+import { replayLogs } from '../simulate/log-replay.ts';
 import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
+import { toReplayJson, toReplayReport } from '../simulate/replay-report.ts';
+import { type SimulationReport, toMarkdown, toText } from '../simulate/report.ts';
+import { readSimulationPrices } from '../simulate/simulation-prices.ts';
 import { toJsonText } from '../terminal/json.ts';
-import { toObservedJson } from './suggestion-json.ts';
-import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
 /** The units whose usage a decision log records. */
@@ -100,6 +107,15 @@ type SuggestionSource = {
   readonly command: string;
   readonly empty: string;
 };
+
+/** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
+const MAX_YAML = 30_000;
+
+/** The effect of the policies, for people and for programs. `json` is null if it is unknown; the report says why. */
+type Prediction = { readonly report: SimulationReport; readonly json: object | null };
+
+const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
+const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
 
 /** Prints the suggestion, and resolves to the exit code. Throws a Problem for a file that cannot be read. */
 export async function suggestFrom(
@@ -254,5 +270,80 @@ function units(): SettingParser<readonly Unit[]> {
         ? { kind: 'valid', value: known }
         : { kind: 'invalid', problem: `holds "${wrong}"; write ${hint}` };
     },
+  };
+}
+
+/** The usage behind each suggested number of one namespace. `windowSeconds` is null for calls at once. */
+function toObservedJson(namespace: string, limits: readonly SuggestedLimit[]): object[] {
+  return limits.flatMap(({ name, unit, bound }) => {
+    const windows = bound.kind === 'max' ? [{ windowMs: undefined, seen: bound.seen }] : bound.rates;
+    return windows.map(({ windowMs, seen }) => ({
+      namespace,
+      limit: name,
+      unit,
+      windowSeconds: windowMs === undefined ? null : windowMs / 1_000,
+      ...toSeenJson(unit, seen),
+    }));
+  });
+}
+
+function toSeenJson(unit: Unit, seen: UseDistribution): object {
+  const { agent, windows, keys, p50, p99, max } = seen;
+  const amount = (steps: number) => toAmountOf(unit, Math.ceil(steps));
+  return { agent, windows, keys, p50: amount(p50), p99: amount(p99), max: amount(max), thin: isThin(seen) };
+}
+
+/** `documents`: the YAML of one policy for each namespace. Throws a Problem for a file that cannot be read. */
+async function predictSuggested(
+  documents: ReadonlyMap<string, string>,
+  paths: readonly string[],
+): Promise<Prediction> {
+  // Opening a named pipe a second time would block forever.
+  const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
+  if (!files.every((file) => file?.isFile())) return READ_ONCE;
+  const policies = [...documents].map(([tenant, yaml]) => toPolicy(tenant, yaml));
+  if (!policies.every((policy) => policy !== undefined)) return NOT_VALID;
+  const options = {
+    policies,
+    prices: await readSimulationPrices(undefined),
+    clientTimeoutMs: SDK_TIMEOUT_MS,
+  };
+  const replay = await replayLogs(paths, options);
+  if (replay === undefined) return READ_ONCE;
+  return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
+}
+
+/** The policies, followed by the prediction as YAML comments that fit these columns. */
+function withPrediction(yaml: string, prediction: SimulationReport, columns: number): string {
+  const lines = toText(prediction, { ...PLAIN, columns: columns - '# '.length })
+    .trimEnd()
+    .split('\n');
+  return `${yaml}\n${lines.map((line) => `${`# ${line}`.trimEnd()}\n`).join('')}`;
+}
+
+/** `warnings` must not contain client-supplied text. */
+function suggestionMarkdown(
+  yaml: string,
+  { headline, blocks }: SimulationReport,
+  warnings: readonly string[],
+): string {
+  const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];
+  const report = toMarkdown({ headline: `Suggested limits. ${headline}`, blocks: [...blocks, ...doubts] });
+  if (yaml.length > MAX_YAML)
+    return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
+  // Agent names appear only in YAML comments, where they cannot end the code fence.
+  return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
+}
+
+function toPolicy(tenant: string, yaml: string): Policy | undefined {
+  const [parsed] = parsePolicies([parse(yaml)]);
+  // Use the namespace of the log, even if that name is not valid in a policy.
+  return parsed?.kind === 'valid' ? { ...parsed.policy, namespace: tenant } : undefined;
+}
+
+function unpredicted(why: string): Prediction {
+  return {
+    report: { headline: 'Denials could not be predicted', blocks: [{ kind: 'text', text: why }] },
+    json: null,
   };
 }

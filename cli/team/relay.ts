@@ -2,6 +2,7 @@
 // need to know neither TLS nor tokens. It waits while the server restarts.
 
 import { createServer } from 'node:http';
+import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { unavailable } from '../../core/decide/deny.ts';
 import { listen } from '../../runtime/listen.ts';
@@ -21,7 +22,6 @@ import {
   serveHops,
   TOKEN_HEADER,
 } from './hop.ts';
-import { BufferedBody, type Room } from './kept-body.ts';
 import { describeFailure, openServerLink, type ServerLink } from './server-link.ts';
 import type { MemberSettings } from './settings.ts';
 
@@ -146,4 +146,50 @@ function toServerFields(hop: Hop): string[] {
   if (hasBody(hop.request)) return [...nextFields(hop, own), ...expect];
   const empty = ['transfer-encoding', 'chunked', NO_BODY_HEADER, 'true'];
   return [...nextFields(hop, [...own, 'content-length']), ...expect, ...empty];
+}
+
+/** The bytes that the copies of one relay may still take. */
+type Room = { freeBytes: number };
+
+/** The body of a relayed request. It is streamed, and a copy is kept until the answer begins, to send it again. */
+class BufferedBody {
+  readonly #source: Readable;
+  readonly #room: Room;
+  #pieces: Buffer[] | undefined = [];
+  #isRead = false;
+
+  constructor(source: Readable, room: Room) {
+    this.#source = source;
+    this.#room = room;
+  }
+
+  /** False after `drop`, and for a body that did not fit. */
+  get isKept(): boolean {
+    return this.#pieces !== undefined;
+  }
+
+  /** Sends the whole body, at the pace of `sink`. Nothing is read before the first call. */
+  sendTo(sink: Writable): void {
+    for (const piece of this.#pieces ?? []) sink.write(piece);
+    this.#source.pipe(sink);
+    if (!this.#isRead) this.#source.on('data', (piece: Buffer) => this.#keep(piece));
+    this.#isRead = true;
+  }
+
+  drop(): void {
+    for (const piece of this.#pieces ?? []) this.#room.freeBytes += costOf(piece);
+    this.#pieces = undefined;
+  }
+
+  #keep(piece: Buffer): void {
+    if (costOf(piece) > this.#room.freeBytes) this.drop();
+    if (this.#pieces === undefined) return;
+    this.#pieces.push(piece);
+    this.#room.freeBytes -= costOf(piece);
+  }
+}
+
+/** A tiny piece takes more memory than its bytes. */
+function costOf(piece: Buffer): number {
+  return piece.length + 128;
 }

@@ -6,10 +6,14 @@ import { Agent, request as send } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Denial } from '../../core/denial/denial.ts';
 import { listen } from '../../runtime/listen.ts';
 import type { HostPort } from '../../runtime/setting-parsers.ts';
-import { identityInvalid, stopping } from '../../sidecar/call/denials.ts';
+import { identityInvalid, malformed, stopping } from '../../sidecar/call/denials.ts';
+import { unknownRoute } from '../../sidecar/http-proxy/http-denials.ts';
 import type { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { parseTarget } from '../../sidecar/upstream/target.ts';
 import {
   abortWithClient,
   denyHop,
@@ -25,7 +29,6 @@ import {
   TOKEN_HEADER,
 } from './hop.ts';
 import type { Member, MemberAccess } from './member-access.ts';
-import { type MemberRoute, memberRouteOf } from './member-routes.ts';
 import type { MemberViews } from './member-views.ts';
 import type { Pems } from './pem-files.ts';
 import type { UserPasses } from './user-passes.ts';
@@ -49,6 +52,21 @@ export type TeamGateParts = {
 };
 
 type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
+
+type MemberRoute =
+  /** The sidecar serves it, and keeps users apart. */
+  | { readonly kind: 'passed'; readonly agent: string | undefined }
+  /** The sidecar would show the data of other users, so the gate serves these. */
+  | { readonly kind: 'usage'; readonly agent: string | undefined }
+  | { readonly kind: 'decision'; readonly id: string }
+  | { readonly kind: 'denied'; readonly denial: Denial };
+
+const PASSED = /^\/v1\/(?:about$|limits$|(?:tasks|reservations)(?:\/|$)|mcp\/|redirects\/)/;
+const DECISION = /^\/v1\/decisions\/(.*)/;
+
+const LOCAL = unknownRoute(
+  'A team server serves other machines only calls, and their own /v1/limits, /v1/usage, /v1/tasks and /v1/decisions/ID.',
+);
 
 export class TeamGate {
   readonly #parts: TeamGateParts;
@@ -205,4 +223,19 @@ function toSidecarFields(hop: Hop, passHeader: string): string[] {
   if (headers[NO_BODY_HEADER] === undefined) return nextFields(hop, own);
   const fields = nextFields(hop, [...own, 'transfer-encoding', 'content-length']);
   return method === 'GET' || method === 'HEAD' ? fields : [...fields, 'content-length', '0'];
+}
+
+/**
+ * What a member may request. Only listed routes are served, so a new route of the sidecar is local until it is added.
+ */
+function memberRouteOf(method: string, url: string): MemberRoute {
+  const target = parseTarget(PROVIDERS, method, url);
+  if (target.kind === 'invalid') return { kind: 'denied', denial: malformed(target.problem) };
+  const { agent, path } = target;
+  if (target.kind === 'upstream' || PASSED.test(path)) return { kind: 'passed', agent };
+  const [, id] = DECISION.exec(path) ?? [];
+  if (method === 'GET' && id !== undefined) return { kind: 'decision', id };
+  return method === 'GET' && path === '/v1/usage'
+    ? { kind: 'usage', agent }
+    : { kind: 'denied', denial: LOCAL };
 }

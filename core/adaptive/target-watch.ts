@@ -2,11 +2,9 @@
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
-import { NORMAL, type Priorities, weightUnder } from '../policy/priority.ts';
+import { NORMAL, type Priorities, WEIGHTS, weightUnder } from '../policy/priority.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
-import { ApiKeys } from './api-keys.ts';
 import { Pace, type PaceBounds, type TargetSample, type Trouble } from './pace.ts';
-import { PriorityBackoff } from './priority-backoff.ts';
 import { ProviderHeadroom } from './provider-headroom.ts';
 import { TargetHealth } from './target-health.ts';
 
@@ -123,5 +121,85 @@ export class TargetWatch {
       minPercent: adaptive?.minPercent ?? 100,
       depth: this.#backoff.depth,
     };
+  }
+}
+
+/**
+ * How long a key that had quota left is assumed to have it, and how long a key that was short is assumed to stay so.
+ */
+const ROOMY_MS = 300_000;
+const SHORT_MS = 10_000;
+
+/** The two keys that were noted last. */
+class LastKeys {
+  #key: number | undefined;
+  #atMs = Number.NEGATIVE_INFINITY;
+  #otherAtMs = Number.NEGATIVE_INFINITY;
+
+  note(key: number, nowMs: number): void {
+    if (key !== this.#key) this.#otherAtMs = this.#atMs;
+    this.#key = key;
+    this.#atMs = nowMs;
+  }
+
+  /** When any other key was last noted. */
+  otherAtMs(key: number): number {
+    return key === this.#key ? this.#otherAtMs : this.#atMs;
+  }
+}
+
+// Distinguishes an overloaded target from one exhausted API key. A caller with an exhausted key must not slow down
+// callers with other keys.
+
+/** The API keys with which one target is called, each identified by a hash. Times are whole monotonic milliseconds. */
+export class ApiKeys {
+  readonly #roomy = new LastKeys();
+  readonly #short = new LastKeys();
+
+  /** Records that a call with this key was served, with plenty of quota left. */
+  hasRoom(key: number, nowMs: number): void {
+    this.#roomy.note(key, nowMs);
+  }
+
+  /**
+   * Records a 429 or low quota for this key. True if only this key is affected: another has quota, and no other is
+   * short.
+   */
+  isShortAlone(key: number, nowMs: number): boolean {
+    this.#short.note(key, nowMs);
+    const roomyAtMs = this.#roomy.otherAtMs(key);
+    // Another key that was short stays so until a later call was served.
+    return nowMs - roomyAtMs < ROOMY_MS && this.#short.otherAtMs(key) < Math.min(roomyAtMs, nowMs - SHORT_MS);
+  }
+}
+
+/**
+ * The extra wait for each priority above Normal. In this time lower priorities shrink, and the target's queue drains.
+ */
+const TURN_MS = 2_500;
+/** Each healthy second restores this fraction of a second of waiting, so intermittent trouble adds up. */
+const REGAINED = 0.2;
+
+/**
+ * Applies priorities when a target is in trouble. Sidecars do not know each other, but all of them see the trouble.
+ * Those below Normal shrink further than their own calls require. Those above Normal shrink only if the trouble
+ * continues after the others have shrunk.
+ */
+export class PriorityBackoff {
+  /** The weight of this sidecar's priority. */
+  weight = WEIGHTS.Normal;
+  #waitedMs = 0;
+
+  /** See `PaceBounds.depth`. */
+  get depth(): number {
+    return Math.max(1, WEIGHTS.Normal / this.weight);
+  }
+
+  /** Whether there is trouble, and this sidecar still waits for lower priorities to shrink. Call it once per step. */
+  waits({ verdict, ms }: Pick<TargetSample, 'verdict' | 'ms'>): boolean {
+    const longestMs = TURN_MS * Math.log2(this.weight / WEIGHTS.Normal);
+    const waitedMs = this.#waitedMs + (verdict === 'well' ? -REGAINED * ms : ms);
+    this.#waitedMs = Math.max(0, Math.min(longestMs, waitedMs));
+    return verdict !== 'well' && waitedMs < longestMs;
   }
 }

@@ -8,11 +8,10 @@
 import { type CountedTokens, type InputTokens, wholeInputTokens } from '../call/counted-tokens.ts';
 import type { TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
+import { BoundedMap } from '../common/bounded-map.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
-import { ConversationLengths } from './conversation-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
-import { leastInputTokens, mostBytesPerToken, ordinaryInputTokens } from './known-tokens.ts';
 import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
@@ -76,6 +75,21 @@ type ModelEntry = {
 };
 
 type Pair = { readonly history: PairHistory; learnedAt: number };
+
+/** Families whose vocabulary is published: o200k, cl100k, Gemini, Qwen 3, DeepSeek V3. */
+const PUBLISHED = /^(?:chatgpt|deepseek|gemini|gpt|o\d|qwen|text-embedding)/;
+
+/**
+ * The longest token of each of those is a run of spaces, 128 bytes in the body. With every character above 0x7F written
+ * as \uXXXX none is longer (121 bytes: a Thai phrase in o200k).
+ */
+const PUBLISHED_BYTES_PER_TOKEN = 128;
+
+/**
+ * The longest token of any vocabulary found: the one published for older Claude models has tokens of 1,024 NULs and of
+ * 1,024 spaces, and reads an ideographic space as a space. Written as \u0000 or \u3000 each has 6 bytes in the body.
+ */
+const LONGEST_BYTES_PER_TOKEN = 6_144;
 
 /**
  * Estimates in constant time and bounded memory (under 3 MB when every table is full). Deterministic: the same calls
@@ -355,4 +369,47 @@ function isLearnable(usage: Usage): boolean {
   const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = usage;
   const counts = [inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens];
   return counts.every((count) => Number.isFinite(count) && count >= 0) && wholeInputTokens(usage) > 0;
+}
+
+/** The most conversations that are kept. The least recently updated one is evicted. */
+const MOST_CONVERSATIONS = 4_096;
+
+/** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
+class ConversationLengths {
+  readonly #tokens = new BoundedMap<number>(MOST_CONVERSATIONS);
+
+  /** Undefined if the conversation is unknown. */
+  tokensOf(id: string | undefined): number | undefined {
+    return id === undefined ? undefined : this.#tokens.get(id);
+  }
+
+  /** Records the tokens that the provider stores under this id: all that the model has read and written so far. */
+  learn(id: string, tokens: number): void {
+    this.#tokens.setNewest(id, tokens);
+  }
+}
+
+/** The most bytes of a request body that can be one token in this model family. */
+export function mostBytesPerToken(family: string): number {
+  return PUBLISHED.test(family) ? PUBLISHED_BYTES_PER_TOKEN : LONGEST_BYTES_PER_TOKEN;
+}
+
+/**
+ * Input tokens that a body with these features costs at least, before any is read from a cache. A whole number.
+ * Real text has three to five bytes a token, so this is far too low as an estimate. It is meant to find bodies that
+ * cannot fit a limit with any tokenization. It assumes that the client escapes no letter that JSON allows unescaped.
+ */
+export function leastInputTokens(features: InputFeatures, bytesPerToken: number): number {
+  const bytes = features.proseBytes + features.codeBytes + features.nonAsciiBytes;
+  return Math.ceil(bytes / bytesPerToken) + (features.tokens ?? 0);
+}
+
+/**
+ * Input tokens that ordinary text with these features costs at least. A whole number. Prose, code and JSON have at most
+ * 5.2 bytes a token in the recorded corpus. Other scripts have up to 5.5 there, and more if they are escaped. Only long
+ * runs of one character cost less.
+ */
+export function ordinaryInputTokens(features: InputFeatures): number {
+  const { proseBytes, codeBytes, digitBytes = 0, nonAsciiBytes, tokens = 0 } = features;
+  return Math.floor((proseBytes + codeBytes) / 6 + digitBytes / 4 + nonAsciiBytes / 12) + tokens;
 }

@@ -2,12 +2,12 @@
 
 import { isMap, mapOf } from '../common/plain-value.ts';
 import { buildPolicy } from './build.ts';
-import { type Finding, invalid } from './finding.ts';
-import { collectFindings, type Findings } from './findings.ts';
-import { copyPlainData } from './plain-data.ts';
+import type { FilledPolicy } from './description.ts';
+import { type Finding, invalid, type Path, valueAt } from './finding.ts';
 import type { ParsedPolicy } from './policy.ts';
-import { describeOutdated, describeProblem, toProblem, toProblems } from './problem.ts';
-import { kindOf } from './rules/rules.ts';
+import { describeOutdated, describeProblem, MAX_PROBLEMS, toProblem, toProblems } from './problem.ts';
+import { checkRules, kindOf } from './rules/rules.ts';
+import { checkShape } from './shape.ts';
 import { findWarnings } from './warnings/warnings.ts';
 
 /**
@@ -17,6 +17,28 @@ import { findWarnings } from './warnings/warnings.ts';
 export type PolicyAge = 'new' | 'stored';
 
 type Examined = Findings & { readonly data: unknown };
+
+/** `filled` is present when the shape is right. */
+type Findings = { readonly findings: readonly Finding[]; readonly filled: FilledPolicy | undefined };
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** More values than the largest policy with its server-written metadata has. */
+export const MAX_VALUES = 20_000;
+/** Deeper than any policy and its server-written metadata. */
+export const MAX_DEPTH = 32;
+/** Longer than any key of a label or annotation. */
+const MAX_KEY_LENGTH = 512;
+
+/**
+ * `copied`: `data` holds only maps, lists and scalars, at most MAX_VALUES of them; `findings` name the places that
+ * were left out (too deep, unusable field names). `rejected`: the whole document cannot be read.
+ */
+export type PlainCopy =
+  | { readonly kind: 'copied'; readonly data: unknown; readonly findings: readonly Finding[] }
+  | { readonly kind: 'rejected'; readonly finding: Finding };
+
+type Progress = { valuesLeft: number; readonly findings: Finding[] };
 
 /**
  * Parses one document as a YAML or JSON reader returns it. Reports all problems of shape and of cross-field rules in
@@ -90,4 +112,122 @@ export function identityOf(data: unknown): string | undefined {
   if (kind !== 'RateLimitPolicy') return `${kind}/${name}`;
   const place = namespace ?? 'default';
   return `${kind}/${typeof place === 'string' ? place : ''}/${name}`;
+}
+
+/**
+ * All findings about a document in plain data, with the paths as they are written. A misspelt field is also checked as
+ * the field that was meant. `known` are findings that go before others of the same place.
+ */
+function collectFindings(data: Fields, known: readonly Finding[]): Findings {
+  const shape = checkShape(kindOf(data), data);
+  const slips: Finding[] = [];
+  let corrected: unknown = data;
+  for (const finding of shape.findings) {
+    const { path, meant } = finding;
+    if (meant === undefined || slips.length === MAX_PROBLEMS) continue;
+    if (valueAt(corrected, [...path.slice(0, -1), meant]) !== undefined) continue;
+    corrected = rename(corrected, path, meant);
+    slips.push(finding);
+  }
+  if (slips.length === 0)
+    return {
+      findings: onePerPlace([...known, ...checkRules(data), ...shape.findings]),
+      filled: shape.filled,
+    };
+  const below = collectFindings(mapOf(corrected), known).findings;
+  const asWritten = below.map((finding) => ({ ...finding, path: slips.reduce(toWritten, finding.path) }));
+  return { findings: [...slips, ...asWritten], filled: undefined };
+}
+
+/** A copy in which the field at `path` has another name. */
+function rename(data: unknown, [key, ...rest]: Path, name: string): unknown {
+  if (Array.isArray(data)) return data.map((item, at) => (at === key ? rename(item, rest, name) : item));
+  const entries = Object.entries(mapOf(data)).map(([each, value]) => {
+    if (each !== key) return [each, value];
+    return rest.length === 0 ? [name, value] : [each, rename(value, rest, name)];
+  });
+  return Object.fromEntries(entries);
+}
+
+function toWritten(path: Path, slip: Finding): Path {
+  const isBelow = slip.path.with(-1, slip.meant ?? '').every((key, depth) => key === path[depth]);
+  return isBelow ? [...slip.path, ...path.slice(slip.path.length)] : path;
+}
+
+/**
+ * Keeps the first finding of each place, because those of rules are more specific than those of the shape. It is
+ * as severe as the most severe one.
+ */
+function onePerPlace(findings: readonly Finding[]): Finding[] {
+  const byPlace = new Map<string, Finding>();
+  for (const finding of findings) {
+    const place = JSON.stringify(finding.path);
+    const first = byPlace.get(place);
+    if (first === undefined || first.isDoubt) byPlace.set(place, finding);
+    else if (finding.meanwhile === undefined && !finding.isDoubt)
+      byPlace.set(place, invalid(first.path, first.message));
+  }
+  return [...byPlace.values()];
+}
+
+// The first step in parsing an untrusted document: a bounded copy as plain data. Later steps then meet no cycles,
+// getters or foreign prototypes, and only a known number of values.
+
+/**
+ * Copies own enumerable string-keyed properties; undefined fields are dropped, as in JSON. Never throws, whatever
+ * the document is. Time is linear in MAX_VALUES and in the number of keys of the maps that it meets.
+ */
+export function copyPlainData(document: unknown): PlainCopy {
+  const progress: Progress = { valuesLeft: MAX_VALUES, findings: [] };
+  try {
+    const data = copyValue(document, [], progress);
+    if (progress.valuesLeft >= 0) return { kind: 'copied', data, findings: progress.findings };
+    return rejected(`is too large for a policy: it has more than ${MAX_VALUES} values`);
+  } catch {
+    // A getter or proxy in the caller's data threw. Its message is not reported.
+    return rejected('cannot be read: give plain data, as a YAML or JSON reader returns it');
+  }
+}
+
+function rejected(message: string): PlainCopy {
+  return { kind: 'rejected', finding: invalid([], message) };
+}
+
+function copyValue(value: unknown, path: Path, progress: Progress): unknown {
+  if (--progress.valuesLeft < 0) return null;
+  if (value === 0) return 0; // -0 too: amounts have no sign.
+  if (typeof value !== 'object' || value === null) return value;
+  if (path.length >= MAX_DEPTH) {
+    progress.findings.push(
+      invalid(path, `is nested deeper than ${MAX_DEPTH} levels, which no valid policy is`),
+    );
+    return null;
+  }
+  return Array.isArray(value) ? copyList(value, path, progress) : copyMap(value, path, progress);
+}
+
+function copyList(list: readonly unknown[], path: Path, progress: Progress): unknown[] {
+  const copy: unknown[] = [];
+  for (let position = 0; position < list.length && progress.valuesLeft >= 0; position++) {
+    copy.push(copyValue(list[position] ?? null, [...path, position], progress));
+  }
+  return copy;
+}
+
+function copyMap(map: object, path: Path, progress: Progress): Record<string, unknown> {
+  const copy: Record<string, unknown> = {};
+  const keys = Object.keys(map);
+  if (keys.length > progress.valuesLeft) {
+    progress.valuesLeft = -1;
+    return copy;
+  }
+  for (const key of keys) {
+    if (key === '__proto__' || key.length > MAX_KEY_LENGTH) {
+      progress.findings.push(invalid([...path, key], 'is not a field of a policy: remove it'));
+      continue;
+    }
+    const value: unknown = Reflect.get(map, key);
+    if (value !== undefined) copy[key] = copyValue(value, [...path, key], progress);
+  }
+  return copy;
 }

@@ -29,7 +29,7 @@ export type LimitRule = {
   /**
    * Identifies the rule's buckets, without the key values: policy, limit name, unit, `per`, and window or period. Rules
    * with the same id in two revisions of a policy share buckets, so editing the numbers keeps the usage. For an edited
-   * window, see core/key/replaced-rates.ts.
+   * window, see core/key/key-table.ts.
    */
   readonly id: string;
   /** Undefined for a ClusterRateLimitPolicy. */

@@ -7,7 +7,6 @@ import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts'
 import type { Demand } from '../chain/demand-calculator.ts';
 import type { HoldQueue } from './hold-queue.ts';
 import type { RetryRequest } from './retry-time.ts';
-import { ServiceTime } from './service-time.ts';
 
 /** The longest retry time while waiting for open calls to end. Clients treat longer waits as final. */
 const LONGEST_END_MS = 30_000;
@@ -125,5 +124,32 @@ export class NewCallWait {
   /** The mean time between the ends of calls under a gauge that is fully in use. */
   #endIntervalMs(slot: Slot): number {
     return this.#serviceTime.ofMs(slot) / Math.max(1, this.#buckets.capacityOf(slot));
+  }
+}
+
+/** Assumed until a call has ended. */
+const INITIAL_MS = 1_000;
+
+/** Weight of the newest call in the moving average. */
+const ALPHA = 0.2;
+
+/** Exponentially weighted mean of service times, by gauge. */
+class ServiceTime {
+  readonly #meanMs = new Map<Slot, number>();
+
+  /** A call under this gauge took this long. */
+  learn(slot: Slot, tookMs: number): void {
+    const mean = this.#meanMs.get(slot);
+    this.#meanMs.set(slot, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
+  }
+
+  /** Expected milliseconds of the next call. */
+  ofMs(slot: Slot): number {
+    return this.#meanMs.get(slot) ?? INITIAL_MS;
+  }
+
+  /** The gauge was evicted. */
+  forget(slot: Slot): void {
+    this.#meanMs.delete(slot);
   }
 }

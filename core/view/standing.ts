@@ -7,8 +7,6 @@ import type { WaitCauses } from '../denial/denial.ts';
 import { ESTIMATED_UNITS } from '../denial/violation.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { UseRateMeter } from './use-rate.ts';
-import { WarningBands } from './warning-bands.ts';
 
 /** A standing is the status of one limit for one key. The gRPC API calls it LimitStanding. */
 export type Standing = {
@@ -251,5 +249,58 @@ export class Standings {
     return calendar === undefined
       ? Math.ceil((used * windowMs) / limit)
       : this.#buckets.periodLeftMs(slot, nowMs);
+  }
+}
+
+/** The time constant of the exponential decay. */
+const MEMORY_MS = 10_000;
+
+type Flow = { readonly perS: number; readonly atMs: number };
+
+/** Exponentially weighted units per second, by bucket. */
+class UseRateMeter {
+  readonly #flows = new Map<Slot, Flow>();
+
+  /** Records units that were used just now. */
+  add(slot: Slot, units: number, nowMs: number): void {
+    this.#flows.set(slot, { perS: this.perS(slot, nowMs) + (1_000 * units) / MEMORY_MS, atMs: nowMs });
+  }
+
+  /** The current rate; 0 for a bucket without recorded use. */
+  perS(slot: Slot, nowMs: number): number {
+    const flow = this.#flows.get(slot);
+    return flow === undefined ? 0 : flow.perS * Math.exp((flow.atMs - nowMs) / MEMORY_MS);
+  }
+
+  /** The bucket was evicted. */
+  forget(slot: Slot): void {
+    this.#flows.delete(slot);
+  }
+}
+
+// Early warnings: each band of a limit (`warnAt`) is reported once when it is reached, and again only after the bucket
+// has recovered below it.
+
+/** The bands reached so far, by bucket. */
+export class WarningBands {
+  readonly #reached = new Map<Slot, number>();
+
+  /**
+   * The highest band that this use newly reaches; undefined when there is none. `bands` are ascending percentages.
+   * A bucket below its first band is not remembered.
+   */
+  reach(slot: Slot, bands: readonly number[], usedPercent: number): number | undefined {
+    let band = 0;
+    for (const each of bands) if (usedPercent >= each) band = each;
+    const reached = this.#reached.get(slot) ?? 0;
+    if (band === reached) return undefined;
+    if (band === 0) this.#reached.delete(slot);
+    else this.#reached.set(slot, band);
+    return band > reached ? band : undefined;
+  }
+
+  /** The bucket was evicted. */
+  forget(slot: Slot): void {
+    this.#reached.delete(slot);
   }
 }

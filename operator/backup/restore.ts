@@ -4,11 +4,21 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { Budget } from '../../core/bucket/budget.ts';
+import { WallClock } from '../../core/bucket/wall-clock.ts';
+import { periodAt } from '../../core/common/calendar.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { toBucketName } from '../../core/key/key-name.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
+import { leasable } from '../../core/lease/owner/share-size.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
+import { SLACK } from '../../core/lease/protocol/share-messages.ts';
+import { isLeasable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
 import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
 import { parseDocuments } from '../registry/policy-document.ts';
@@ -18,9 +28,7 @@ import { RegistryReader, type RegistryReading } from '../registry/registry-reade
 import { UseTable } from '../shards/use-table.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
-import { type Backup, isTransient } from './backup.ts';
-import { loadBackup, type Write } from './backup-load.ts';
-import { countGapUse } from './gap-use.ts';
+import { type Backup, type BackupEntry, isTransient } from './backup.ts';
 
 export type RestoreOptions = {
   readonly store: Store;
@@ -47,6 +55,14 @@ const POLL_MS = 250;
  */
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
+
+/** Writes changes in one step, and resolves to its revision. */
+type Write = (changes: readonly StoreChange[]) => Promise<number>;
+
+/** These keys may be very many, and the order of their revisions does not matter. */
+const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/'].map((name) => `${KEY_PREFIX}v1/${name}`);
+
+const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 
 /**
  * Rejects with a Problem. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable (INVALID).
@@ -175,4 +191,68 @@ function toGapEntry({ head, policies }: RegistryReading, options: RestoreOptions
     previous: head.entry,
     gap: { since: new Date(from.takenMs).toISOString(), nextRevision, spentPercent },
   };
+}
+
+/** Leaves transient keys alone. Rejects with the Problems of the store and of `write`; it is safe to retry. */
+async function loadBackup(store: Pick<Store, 'read'>, write: Write, { entries }: Backup): Promise<void> {
+  const old = (await store.read(KEY_PREFIX)).entries.filter(({ key }) => !isTransient(key));
+  for (const part of toWriteParts(old.map(({ key }) => ({ kind: 'delete', key })))) await write(part);
+  const isUnordered = ({ key }: BackupEntry): boolean => UNORDERED.some((prefix) => key.startsWith(prefix));
+  for (const part of toWriteParts(entries.filter(isUnordered).map(toPut))) await write(part);
+  const ordered = entries
+    .filter((entry) => !isUnordered(entry))
+    .sort((a, b) => a.modRevision - b.modRevision);
+  const revisions = new Map<number, number>();
+  for (const [before, together] of Map.groupBy(ordered, ({ modRevision }) => modRevision)) {
+    const puts = together.map((entry) => toPut(entry.key === HEAD_KEY ? rebased(entry, revisions) : entry));
+    for (const part of toWriteParts(puts)) revisions.set(before, await write(part));
+  }
+}
+
+function toPut({ key, value }: BackupEntry): StoreChange {
+  return { kind: 'put', key, value };
+}
+
+/** Translates the store revisions in the head of the usage history. `revisions` maps old to new, ascending. */
+function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): BackupEntry {
+  const head = readHead({ revision: 0, entries: [{ ...entry, createRevision: 0 }] });
+  const toNew = (revision: number): number => [...revisions].findLast(([old]) => old <= revision)?.[1] ?? 0;
+  const folding = head.folding && { ...head.folding, revision: toNew(head.folding.revision) };
+  return { ...entry, value: JSON.stringify({ ...head, folded: 0, folding }) };
+}
+
+// Estimates the usage of budgets after a restore: the usage in the backup, a given percentage for the time since, and
+// the shares that sidecars may hold.
+
+/**
+ * The usage records of a budget in the period of `wallMs`; none for other rules. Each adds `percent` of the limit, and
+ * all that sidecars may hold. With 0 percent nothing is added. A budget without `per` gets a record even if none was
+ * saved; other unsaved keys are unknown.
+ */
+function countGapUse(
+  rule: LimitRule,
+  saved: readonly UseRecord[],
+  percent: number,
+  wallMs: number,
+): UseRecord[] {
+  const { calendar, capacity } = rule.shape;
+  if (calendar === undefined) return [];
+  const { endMs } = periodAt(calendar, wallMs);
+  const unused = { used: 0, wallMs, mostAllowed: capacity, periodEndMs: endMs };
+  const records = saved.filter(({ ruleId }) => ruleId === rule.id);
+  if (records.length === 0 && rule.per.length === 0)
+    records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
+  const budget = new Budget(calendar, new WallClock(), wallMs);
+  return records.map((record) => {
+    const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
+    const known = budget.usedSince(record, capacity, wallMs);
+    const allowed = capacity + (running.extras?.units ?? 0);
+    // The backup does not count shares that were leased after it, and sidecars keep spending them.
+    const held = percent > 0 && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
+    const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));
+    // The last call may have been a moment ago.
+    const idleEnd =
+      rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
+    return { ...running, used, wallMs, idleEnd };
+  });
 }

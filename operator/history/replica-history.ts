@@ -1,14 +1,16 @@
 // Wires up the usage history at a replica: schedules journal writes, folds and cache eviction.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { weightOf } from '../../core/history/coarse-sums.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { ReceivedUsage } from '../../wire/usage-message.ts';
+import { MAX_REPORT_ROWS, type ReceivedUsage, withinReach } from '../../wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
+import { addToJournal, type TakenReport } from './journal.ts';
 import { FOLD_MS, foldJournal } from './journal-fold.ts';
+import { senderOf } from './report-marks.ts';
 import { StoredHistory } from './stored-history.ts';
-import { UsageIntake } from './usage-intake.ts';
 
 export type HistoryParts = { readonly store: Store; readonly clock: Clock; readonly log: Log };
 
@@ -83,5 +85,100 @@ export class ReplicaHistory {
       this.#isFailing = true;
     }
     this.#isFolding = false;
+  }
+}
+
+/** The most queued rows, as `weightOf` counts them: for one namespace, and for all. */
+export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
+const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
+
+/** A journal entry is full at this many rows. It then fits one write, however long the names are. */
+const ENTRY_ROWS = MAX_REPORT_ROWS;
+
+type QueuedReport = TakenReport & { readonly weight: number; stored(): void };
+
+/** The queued reports of one namespace, by sender and number, in order of arrival. */
+type ReportQueue = { readonly reports: Map<string, QueuedReport>; weight: number };
+
+/**
+ * Batches the usage reports of sidecars into journal writes. A report is acknowledged once it is stored. A report that
+ * does not fit the queue is dropped, and its sidecar resends it.
+ */
+export class UsageIntake {
+  readonly #store: Store;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  /** Queues by namespace, in round-robin order. */
+  readonly #queues = new Map<string, ReportQueue>();
+  #weight = 0;
+
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#queues.size === 0;
+  }
+
+  /**
+   * Queues a report for the sidecar's namespace. If the report is queued already, only the newer `stored` is called.
+   */
+  take(
+    sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
+    report: ReceivedUsage,
+    stored: () => void,
+  ): void {
+    const { namespace } = sidecar;
+    const [sender, { seq }] = [senderOf(sidecar), report];
+    const queue = this.#queues.get(namespace) ?? { reports: new Map<string, QueuedReport>(), weight: 0 };
+    const known = queue.reports.get(`${sender} ${seq}`);
+    if (known !== undefined) {
+      known.stored = stored;
+      return;
+    }
+    const sums = withinReach(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
+    const weight = Math.max(1, weightOf(sums));
+    if (queue.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
+    queue.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
+    queue.weight += weight;
+    this.#weight += weight;
+    this.#queues.set(namespace, queue);
+  }
+
+  /** Writes one journal entry, one call at a time. Settles as `addToJournal`; unwritten reports stay queued. */
+  async write(): Promise<number> {
+    const batch = this.#nextBatch();
+    if (batch.length === 0) return 0;
+    const reports = batch.map(([, report]) => report);
+    const bytes = await addToJournal(this.#store, reports, this.#clock.wallMs());
+    if (bytes > 0) for (const [namespace, report] of batch) this.#finish(namespace, report);
+    return bytes;
+  }
+
+  /** Takes one report from each namespace in turn. */
+  #nextBatch(): (readonly [namespace: string, report: QueuedReport])[] {
+    const batch: (readonly [string, QueuedReport])[] = [];
+    const turns = [...this.#queues].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
+    let weight = 0;
+    for (const turn of turns) {
+      const { value } = turn[1].next();
+      if (value === undefined) continue;
+      batch.push([turn[0], value]);
+      weight += value.weight;
+      if (weight >= ENTRY_ROWS) break;
+      turns.push(turn);
+    }
+    return batch;
+  }
+
+  #finish(namespace: string, { sender, seq, weight, stored }: QueuedReport): void {
+    const queue = this.#queues.get(namespace);
+    if (queue === undefined) return;
+    queue.reports.delete(`${sender} ${seq}`);
+    queue.weight -= weight;
+    this.#weight -= weight;
+    this.#queues.delete(namespace);
+    if (queue.reports.size > 0) this.#queues.set(namespace, queue);
+    stored();
   }
 }

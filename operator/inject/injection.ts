@@ -1,5 +1,6 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
+import { UNKNOWN } from '../../core/call/call.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   addressOf,
@@ -10,8 +11,8 @@ import {
   providersBeside,
   upstreamProblem,
 } from '../../wire/base-urls.ts';
+import { containerVariable } from '../../wire/container-variables.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
-import { agentNameOf } from './agent-name.ts';
 import { type CapturePlan, captureAdditions, nativeVariables, planCapture, withHooks } from './capture.ts';
 import {
   governedVariables,
@@ -19,7 +20,6 @@ import {
   type SidecarTarget,
   setVariables,
 } from './container-environment.ts';
-import { ContainerVariables } from './container-variables.ts';
 import { forwardProxyVariables } from './forward-proxy.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
@@ -28,12 +28,13 @@ import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import {
   isServerOf,
   namedVariables,
+  type OwnVariable,
   type OwnVariables,
   ownAddress,
   ownAwsKeys,
   ownProxy,
 } from './own-variables.ts';
-import type { Container, EnvVariable, Pod } from './pod.ts';
+import type { Container, EnvVariable, Pod, PodOwner } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
@@ -65,6 +66,12 @@ export type Injection =
   | { readonly kind: 'skipped'; readonly reason: string; readonly warnings: readonly string[] }
   /** The pod is rejected. `problem` says what is wrong, and how to fix it. */
   | { readonly kind: 'refused'; readonly problem: string };
+
+/** Kubernetes names may be longer than agent names. */
+const MAX_LENGTH = 63;
+
+/** The template hash labels of Deployments and of Argo Rollouts. */
+const HASH_LABELS = ['pod-template-hash', 'rollouts-pod-template-hash'];
 
 /** Decides about one pod. The patch keeps all of the pod's fields, and a pod that has a sidecar is skipped. */
 export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
@@ -384,4 +391,46 @@ function putFirst(
 ): JsonPatchOperation[] {
   if (present == null) return [{ op: 'add', path: pointer('spec', list), value: values }];
   return values.toReversed().map((value) => ({ op: 'add', path: pointer('spec', list, 0), value }));
+}
+
+/** The name of the pod's workload, or of the pod itself if it has none. */
+export function agentNameOf({ metadata }: Pod): string {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
+  const name =
+    owner === undefined
+      ? (metadata?.name ?? metadata?.generateName)
+      : workloadOf(owner, metadata?.labels ?? {});
+  return (name ?? UNKNOWN).slice(0, MAX_LENGTH).replace(/[-.]+$/, '');
+}
+
+/** Strips generated suffixes: the template hash from a ReplicaSet, and the scheduled minute from a CronJob's Job. */
+function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
+  const hash = HASH_LABELS.flatMap((key) => labels[key] ?? []).find((each) => name.endsWith(`-${each}`));
+  if (kind === 'ReplicaSet' && hash !== undefined) return name.slice(0, -hash.length - 1);
+  return kind === 'Job' ? name.replace(/-\d{8}$/, '') : name;
+}
+
+/** The original variables of containers. Containers with equal variables share a number. */
+class ContainerVariables {
+  readonly #containers: (readonly OwnVariable[])[] = [];
+
+  /** The number of a container with these variables, from 1. */
+  numberOf(variables: readonly OwnVariable[]): number {
+    const known = this.#containers.findIndex((each) => JSON.stringify(each) === JSON.stringify(variables));
+    return known < 0 ? this.#containers.push(variables) : known + 1;
+  }
+
+  /** The same variables, renamed for the sidecar's environment. */
+  get variables(): EnvVariable[] {
+    if (this.#containers.length === 0) return [];
+    const renamed = this.#containers.flatMap((variables, index) =>
+      variables.flatMap(([name, definitions]) =>
+        definitions.map((definition, source) => ({
+          name: containerVariable(index + 1, name, source + 1),
+          ...definition,
+        })),
+      ),
+    );
+    return [{ name: 'FLYBALL_CONTAINERS', value: String(this.#containers.length) }, ...renamed];
+  }
 }

@@ -3,7 +3,6 @@
 import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import type { EnvVariable } from './pod.ts';
-import { STARTUP_PROBE } from './startup-probe.ts';
 
 /** Name of the container. A pod that has one of this name is injected. */
 export const SIDECAR = 'flyball';
@@ -24,6 +23,28 @@ const STATE_SIZE = '64Mi';
 
 /** The volumes of the sidecar, which no other container mounts. */
 export type SidecarVolumes = ReturnType<typeof sidecarVolumes>;
+
+/** The path of Node in Flyball's images: scripts/image/node-layer.ts. */
+const NODE = '/usr/local/bin/node';
+
+/**
+ * Waits for the port that a sidecar opens last. The script uses no Flyball code, so it works with any image version.
+ */
+const WAIT = `(function wait() { net.connect(${GRPC_PORT}, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()`;
+
+// The startup probe of a sidecar. Kubelet probes before a process can listen, and reports each failure as a Warning
+// event. So this probe waits inside the container.
+
+/**
+ * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents start without a
+ * control plane.
+ */
+const STARTUP_PROBE = {
+  exec: { command: [NODE, '--eval', WAIT] },
+  periodSeconds: 1,
+  timeoutSeconds: 60,
+  failureThreshold: 3,
+};
 
 /**
  * Creates the volumes, with names that are not in `taken`. The pod starts without the ConfigMap, and the sidecar

@@ -1,11 +1,12 @@
 // Starts an operator: a control plane replica with the policies and sidecars of a cluster, plus the admission webhooks.
 // ../policy-flow.ts has the path of a policy from `kubectl apply` to the sidecars.
 
-import { createClock } from '../../runtime/clock.ts';
+import { type Clock, createClock } from '../../runtime/clock.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
-import { createTelemetry } from '../../runtime/telemetry.ts';
+import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
+import { createTelemetry, type Telemetry } from '../../runtime/telemetry.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
@@ -22,7 +23,6 @@ import { EtcdCertificates } from './certificates/etcd-certificates.ts';
 import { readOwner } from './certificates/owner-reference.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
-import { exportOwnMetrics } from './own-metrics.ts';
 import { createClusterPage } from './page/cluster-page.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
@@ -182,4 +182,22 @@ async function toOwnEtcd(
   const etcdCertificates = new EtcdCertificates({ client, namespace, name });
   await etcdCertificates.renew(clock.wallMs());
   return { address: { ...etcd, readTls: () => etcdCertificates.files }, etcdCertificates };
+}
+
+// Exports the operator's metrics to the OpenTelemetry collector of its sidecars. The exporter is loaded only if there
+// is one.
+
+/** Exports them until the lifecycle stops. */
+export async function exportOwnMetrics(
+  { injection, settings }: { readonly injection: OtlpSettings; readonly settings: { readonly name: string } },
+  telemetry: Telemetry,
+  { clock, log, lifecycle }: { readonly clock: Clock; readonly log: Log; readonly lifecycle: Lifecycle },
+): Promise<void> {
+  if (injection.otlpEndpoint === undefined || injection.otlpSignals === 'traces') return;
+  const { Collector } = await import('../../runtime/otlp/collector.ts');
+  const { exportMetrics } = await import('../../runtime/otlp/metric-export.ts');
+  const reporter = { 'service.name': 'flyball-operator', 'flyball.pod': settings.name };
+  const collector = new Collector(injection.otlpEndpoint, reporter, log);
+  const end = exportMetrics(collector, [telemetry], clock);
+  lifecycle.onStop('otlp export', () => collector.close([end()]), 2 * collector.timeoutMs);
 }

@@ -1,19 +1,23 @@
 // The queries and actions of the web page at a replica.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { PageState } from '../../core/page/page-source.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import type { PageState, PolicyEdit } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
+import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { activeAt } from '../../core/stop/stop-act.ts';
 import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { entriesOf } from '../registry/audit-log.ts';
+import { AUDIT_PREFIX, type PolicyChange } from '../registry/registry-layout.ts';
 import type { ReplicaAdmin } from '../replica-admin.ts';
 import type { ReplicaState } from '../replica-state.ts';
 import type { Store } from '../store/store.ts';
 import type { ActivityBoard } from './activity-board.ts';
 import type { LimitExchange } from './limit-exchange.ts';
-import { readPolicyEdits } from './policy-edits.ts';
-import { toPolicyStops } from './policy-stops.ts';
 
 /** What the page needs of its replica. */
 export type ShownReplica = { readonly state: ReplicaState; readonly admin: ReplicaAdmin };
@@ -94,4 +98,67 @@ function countSidecars(
     if (reports && sidecar.revision < revision) count(sidecar.namespace, 'behind');
   }
   return { sidecars: all, sidecarsIn };
+}
+
+/** The oldest first. Rejects with the Problems of the store. */
+async function readPolicyEdits(store: Pick<Store, 'read'>): Promise<PolicyEdit[]> {
+  const { entries } = await store.read(AUDIT_PREFIX);
+  return entriesOf(entries.map(({ value }) => value)).flatMap(({ at, by, revision, changes }) =>
+    changes.map((change) => ({
+      atMs: Date.parse(at),
+      by: change.by ?? by,
+      revision,
+      policy: toLabel(change.policy),
+      change: kindOf(change),
+    })),
+  );
+}
+
+function toLabel(policy: string): string {
+  const [, first = '', name] = policy.split('/');
+  return policyLabel(name === undefined ? { namespace: undefined, name: first } : { namespace: first, name });
+}
+
+function kindOf({ from, to }: PolicyChange): PolicyEdit['change'] {
+  if (to === undefined) return 'deleted';
+  return from === undefined ? 'created' : 'changed';
+}
+
+/**
+ * Narrows each stop's target to the scope of its policy. Replicas do not know pod labels. So a policy with selectors
+ * yields one stop for each agent that it has denied.
+ */
+function toPolicyStops(
+  policies: readonly Policy[],
+  revision: number,
+  agents: readonly AgentActivity[],
+): Stop[] {
+  return policies.flatMap((policy) => {
+    if (policy.stops.length === 0) return [];
+    const by = { namespace: policy.namespace, name: policy.name, revision };
+    return reachOf(policy, agents).flatMap((reach) =>
+      policy.stops
+        .filter(
+          ({ target }) => covers(target.namespace, reach.namespace) && covers(target.agent, reach.agent),
+        )
+        .map((stop) => ({ ...stop, by, target: { ...stop.target, ...reach } })),
+    );
+  });
+}
+
+function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?: string; agent?: string }[] {
+  if (policy.selector.length + policy.namespaceSelector.length === 0)
+    return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
+  const label = policyLabel(policy);
+  return agents
+    .filter(({ decisions }) =>
+      decisions.some(
+        (each) => each.policy === label && ['STOPPED', 'INTERRUPTED'].includes(each.reason ?? ''),
+      ),
+    )
+    .map(({ namespace, agent }) => ({ namespace, agent }));
+}
+
+function covers(glob: string | undefined, name: string | undefined): boolean {
+  return glob === undefined || name === undefined || matchesGlob(glob, name);
 }

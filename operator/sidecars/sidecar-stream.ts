@@ -1,6 +1,7 @@
 // The gRPC stream of one sidecar: validates and dispatches its messages, and sends responses. A faulty sidecar harms
 // only itself. Streams are read in turn, one message each, and nothing is queued for a sidecar that does not read.
 
+import type { PeerCertificate } from 'node:tls';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
@@ -24,7 +25,6 @@ import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
 import { encodeOnce, type Received } from '../../wire/service-definition.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
-import { checkCertificate } from './sidecar-certificate.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
 import type { TurnQueue, Worker } from './turn-queue.ts';
 
@@ -35,6 +35,13 @@ type ResponseMessage = NonNullable<MessageInitShape<typeof ConnectResponseSchema
 
 /** What sidecars report for the history and the page. */
 export type UsageOrActivity = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
+
+/** Names as Node writes them, separated by commas; one that has a comma itself is in quotes. */
+const NAMES = /([^:]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/gy;
+
+const SPIFFE = /^spiffe:\/\/[^/]+/i;
+const NAMESPACE = /^\/ns\/([^/]+)/;
+const POD = /^\/ns\/[^/]+\/pod\/([^/]+)/;
 
 /** Wraps a message for one sidecar. */
 export function toResponse(message: ResponseMessage): ConnectResponse {
@@ -278,4 +285,33 @@ function readRequest(received: Received<typeof ConnectRequestSchema>): ConnectRe
   if (received.bytes !== undefined) checkFields(received.bytes);
   if (received.message === undefined) throw new Problem('INVALID', 'the message is none of the contract');
   return received.message;
+}
+
+// Checks the identity in a sidecar's certificate. It is a SPIFFE ID (https://spiffe.io, "SPIFFE-ID" and "X509-SVID"),
+// the only URI among its names: spiffe://DOMAIN/ns/NAMESPACE/pod/NAME. Without `/pod/NAME` it covers a whole namespace.
+
+/**
+ * Throws a Problem (FORBIDDEN) if the certificate names another sidecar. A certificate without a recognized name is
+ * valid for any sidecar, like a token.
+ */
+function checkCertificate(
+  certificate: PeerCertificate | undefined,
+  { namespace, name }: Pick<SidecarIdentity, 'namespace' | 'name'>,
+): void {
+  const names = certificate?.subjectaltname ?? '';
+  const ids = [...names.matchAll(NAMES)].flatMap(([, kind, text = '']) =>
+    kind === 'URI' && SPIFFE.test(text) ? text : [],
+  );
+  if (ids.length !== 1 && /spiffe:/i.test(names))
+    throw new Problem('FORBIDDEN', 'the certificate must have one SPIFFE ID that can be read');
+  const [id = ''] = ids;
+  const path = id.replace(SPIFFE, '');
+  const isOther = [[NAMESPACE, namespace] as const, [POD, name] as const].some(
+    ([part, said]) => (part.exec(path)?.[1] ?? said) !== said,
+  );
+  if (isOther)
+    throw new Problem(
+      'FORBIDDEN',
+      `the certificate is that of ${id}, and the sidecar says it is ${namespace}/${name}`,
+    );
 }

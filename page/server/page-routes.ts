@@ -1,6 +1,7 @@
 // The routes under /v1/page/. Each authenticates the viewer, then reads or acts within the viewer's rights.
 
 import type { IncomingMessage } from 'node:http';
+import { isMap } from '../../core/common/plain-value.ts';
 import type { ActionReply, SessionReply } from '../../core/page/page-api.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
@@ -25,7 +26,6 @@ import {
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
-import { checkOrigin, readBody } from './same-origin-request.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
 
@@ -51,6 +51,8 @@ const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) =
 ]);
 
 export type RouteParts = { readonly source: PageSource; readonly access: PageAccess; readonly clock: Clock };
+
+const MAX_BODY_BYTES = 64 * 1_024;
 
 export class PageRoutes {
   readonly #parts: RouteParts;
@@ -152,4 +154,52 @@ async function undo(acting: Acting, body: Body): Promise<ActionReply> {
   if (token.of === 'answers') return undoAnswers(acting, token.ids);
   if (token.of === 'extra') return takeBack(acting, [token]);
   return { ...(await undoStop(acting, token)), undo: null };
+}
+
+// CSRF protection: a request that changes something must come from the page itself. Another site can make a browser
+// send one, with its cookies.
+
+/**
+ * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Programs send neither header.
+ */
+function checkOrigin({ headers }: IncomingMessage): void {
+  const { origin, 'sec-fetch-site': site } = headers;
+  const hosts = [headers.host, headers['x-forwarded-host']];
+  // Sec-Fetch-Site works behind any proxy, but browsers send it only over HTTPS and to loopback.
+  const isOwn = site
+    ? site === 'same-origin'
+    : origin === undefined || hosts.includes(URL.parse(origin)?.host ?? '');
+  if (!isOwn) throw new Problem('FORBIDDEN', 'This request comes from another site: use the page itself.');
+}
+
+/** The JSON object of a POST; an empty object for other methods. Rejects with a Problem. */
+async function readBody(request: IncomingMessage): Promise<Body> {
+  if (request.method !== 'POST') return {};
+  // A form cannot send this type, and a cross-origin script needs a preflight for it.
+  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
+    throw new Problem('INVALID', 'Content-Type must be application/json.');
+  const text = await readText(request);
+  try {
+    const data: unknown = JSON.parse(text);
+    if (isMap(data)) return data;
+  } catch {
+    // Its message would quote the body.
+  }
+  throw new Problem('INVALID', 'The body must be a JSON object.');
+}
+
+function readText(request: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const gone = (): void => reject(new Problem('CANCELLED', 'The request has ended before its body.'));
+    if (request.destroyed) return gone();
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on('data', (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= MAX_BODY_BYTES) chunks.push(chunk);
+      else reject(new Problem('TOO_LARGE', `The body may have ${MAX_BODY_BYTES} bytes at most.`));
+    });
+    request.on('end', () => resolve(Buffer.concat(chunks).toString()));
+    request.on('error', gone).on('close', gone);
+  });
 }

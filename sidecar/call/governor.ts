@@ -21,7 +21,6 @@ import { ActiveRules, type PlannedPolicies } from './active-rules.ts';
 import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
-import { DelegatedPolicies } from './delegated-policies.ts';
 import { LimitViews } from './limit-views.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
@@ -242,4 +241,37 @@ function remainingAfter(
 ): Map<string, number> {
   const known = rules.filter(({ id }) => before.has(id));
   return new Map(known.map(({ id, unitIndex }) => [id, (before.get(id) ?? 0) - (used[unitIndex] ?? 0)]));
+}
+
+/**
+ * Adds the limits of calling agents to the policies of this process. A policy is active from the first call that is
+ * made for an agent that it selects, and stays so while it exists.
+ */
+class DelegatedPolicies {
+  #own: PlannedPolicies | undefined;
+  /** By label. */
+  #active: ReadonlySet<string> = new Set();
+
+  /** Takes new policies, and returns those to enforce. */
+  apply(own: PlannedPolicies): PlannedPolicies {
+    this.#own = own;
+    this.#active = new Set([...this.#active].filter((label) => own.payerPolicies?.has(label)));
+    return this.#withDelegated(own);
+  }
+
+  /** Activates the policies of these payers. Returns the policies to enforce; undefined if they have not changed. */
+  add({ payers }: Delegation): PlannedPolicies | undefined {
+    const own = this.#own;
+    const added = payers
+      .flatMap(({ policies = [] }) => policies)
+      .filter((label) => own?.payerPolicies?.has(label) && !this.#active.has(label));
+    if (added.length === 0 || own === undefined) return undefined;
+    this.#active = new Set([...this.#active, ...added]);
+    return this.#withDelegated(own);
+  }
+
+  #withDelegated(own: PlannedPolicies): PlannedPolicies {
+    const rules = [...this.#active].flatMap((label) => own.payerPolicies?.get(label)?.() ?? []);
+    return rules.length === 0 ? own : { ...own, rules: [...own.rules, ...rules] };
+  }
 }

@@ -4,11 +4,10 @@ import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { inSlices } from '../../runtime/slices.ts';
+import { atOnce, inSlices, type Steps } from '../../runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../wire/activity-message.ts';
-import type { UsageMessage } from '../../wire/usage-message.ts';
+import { toUsageMessageInSteps, type UsageMessage } from '../../wire/usage-message.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
-import { UsageOutbox } from './usage-outbox.ts';
 
 /** The source of the reports. */
 export type UsageSource = {
@@ -119,5 +118,51 @@ export class UsageReporter {
 
   #setPace(everyMs: number): void {
     this.#everyMs = Math.min(LONGEST_MS, Math.max(SHORTEST_MS, everyMs));
+  }
+}
+
+/**
+ * Holds the one usage report that is in flight. Until it is stored, later usage stays in its source, which is bounded.
+ */
+export class UsageOutbox {
+  readonly #take: () => readonly HourSum[];
+  #seq = 0;
+  #open: UsageMessage | undefined;
+  /** The remaining steps of the report that is being built. */
+  #making: Steps | undefined;
+
+  /** `take` returns each sum once. */
+  constructor(take: () => readonly HourSum[]) {
+    this.#take = take;
+  }
+
+  /** The report to send. It stays the same until it is stored. Undefined if there is no new usage. */
+  next(wallMs: number): UsageMessage | undefined {
+    return atOnce(this.nextInSteps(wallMs));
+  }
+
+  /** Like `next`, in steps. Concurrent callers continue building the same report. */
+  *nextInSteps(wallMs: number): Steps<UsageMessage | undefined> {
+    if (this.#open === undefined) this.#making ??= this.#make(wallMs);
+    while (this.#making?.next().done === false) yield;
+    return this.#open;
+  }
+
+  /** Records that a replica has stored this report. */
+  stored(seq: bigint): void {
+    if (this.#open?.seq === seq) this.#open = undefined;
+  }
+
+  /** All reports that may not be stored yet. Send them in this order on one stream, and nothing afterwards. */
+  last(wallMs: number): UsageMessage[] {
+    const open = this.next(wallMs);
+    this.#open = undefined;
+    return [open, this.next(wallMs)].filter((message) => message !== undefined);
+  }
+
+  *#make(wallMs: number): Steps {
+    const sums = this.#take();
+    if (sums.length > 0) this.#open = yield* toUsageMessageInSteps(++this.#seq, sums, wallMs);
+    this.#making = undefined;
   }
 }

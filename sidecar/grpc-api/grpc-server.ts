@@ -5,17 +5,24 @@
 
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { create } from '@bufbuild/protobuf';
+import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { Health } from '../../proto/gen/grpc/health/v1/health_pb.ts';
+import {
+  Health,
+  type HealthCheckResponse,
+  HealthCheckResponseSchema,
+  HealthListResponseSchema,
+  HealthCheckResponse_ServingStatus as Serving,
+} from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import { listen } from '../../runtime/listen.ts';
-import { addService } from '../../wire/service-definition.ts';
+import { addService, type Handlers } from '../../wire/service-definition.ts';
 import { Admissions } from '../call/admission.ts';
 import { Connections } from './connections.ts';
 import { createRateLimitService } from './envoy/rate-limit-service.ts';
 import type { GrpcContext } from './grpc-context.ts';
-import { createHealthService } from './health-service.ts';
+import { toGrpcError } from './grpc-denial.ts';
 import { createLimitsService } from './limits-service.ts';
 import { ReservationRegistry } from './reservation-registry.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
@@ -141,4 +148,34 @@ export class GrpcServer {
       };
     });
   }
+}
+
+/** The handlers for these services and for '', which means all of them. `isServing` is called for every response. */
+function createHealthService(
+  services: readonly string[],
+  isServing: () => boolean,
+  watchers: Watchers,
+): Handlers<typeof Health> {
+  const known: ReadonlySet<string> = new Set(['', ...services]);
+  const stateOf = (service: string): HealthCheckResponse => {
+    const serving = isServing() ? Serving.SERVING : Serving.NOT_SERVING;
+    return create(HealthCheckResponseSchema, {
+      status: known.has(service) ? serving : Serving.SERVICE_UNKNOWN,
+    });
+  };
+  return {
+    check: ({ request }, reply) => {
+      const service = request.message?.service ?? '';
+      if (known.has(service)) reply(null, stateOf(service));
+      else reply(toGrpcError(status.NOT_FOUND, 'There is no service of this name here.', 'SERVICE_UNKNOWN'));
+    },
+    list: (_rpc, reply) => {
+      const statuses = Object.fromEntries([...known].map((name) => [name, stateOf(name)]));
+      reply(null, create(HealthListResponseSchema, { statuses }));
+    },
+    watch: (stream) => {
+      const service = stream.request.message?.service ?? '';
+      watchers.add(HealthCheckResponseSchema, stream, () => stateOf(service));
+    },
+  };
 }

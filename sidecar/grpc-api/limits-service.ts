@@ -2,7 +2,13 @@
 // the reservations and the governor.
 
 import { create } from '@bufbuild/protobuf';
-import type { Metadata, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
+import {
+  type Metadata,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type sendUnaryData,
+  status,
+} from '@grpc/grpc-js';
 import type { Preview } from '../../core/decide/decision.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -26,24 +32,15 @@ import {
 } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { Handlers, Received } from '../../wire/service-definition.ts';
 import { MAX_HOLD_MS } from '../call/deadline.ts';
-import { identityInvalid, stopping } from '../call/denials.ts';
+import { identityInvalid, malformed, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
-import { agentProblemOf, readCall, readQuery, unreadCall } from './call-request.ts';
+import { agentProblemOf, type ReadCall, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
-import { type GrpcDenial, toGrpcDenial } from './grpc-denial.ts';
+import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
 import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
-import {
-  denialOf,
-  invalid,
-  NO_MESSAGE,
-  notRenewable,
-  rejected,
-  tooManyOpen,
-  unknownReservation,
-} from './request-errors.ts';
-import { MAX_TTL_MS } from './reservation-registry.ts';
+import { MAX_OPEN, MAX_OPEN_PER_CONNECTION, MAX_TTL_MS } from './reservation-registry.ts';
 import { type ReserveContext, repeatableOf, reserveCall } from './reserve-call.ts';
 import { toStandingMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';
@@ -53,6 +50,10 @@ export type LimitsContext = ReserveContext & {
   readonly connections: Connections;
   readonly watchers: Watchers;
 };
+
+/** The request's bytes are not the expected message. */
+const NO_MESSAGE = malformed('The request is no such message: use the contracts of proto/flyball/v1.');
+const WRONG_FIELDS = malformed('Fields of the request are wrong.');
 
 /** Creates the handlers of the Limits service. */
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
@@ -251,4 +252,42 @@ function denyEarly(
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
   return attempts >= 0 ? attempts : 0;
+}
+
+// The errors for requests that cannot be parsed or carried out. None of them is a decision.
+
+/** The denial for a call that could not be parsed. */
+function denialOf(read: Exclude<ReadCall, { kind: 'read' }>): Denial {
+  return read.kind === 'foreign-agent' ? identityInvalid(read.problem) : WRONG_FIELDS;
+}
+
+/** The error for a rejected request. It has no decision id and is not to be retried. */
+function rejected(denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
+  return toGrpcDenial(denial, { decisionId: '', attempt: 1, remainingMs: 0 }, problems);
+}
+
+/** The error for an invalid request. Without `problems`, the message itself could not be decoded. */
+function invalid(problems: readonly FieldProblem[]): GrpcDenial {
+  return rejected(problems.length > 0 ? WRONG_FIELDS : NO_MESSAGE, problems);
+}
+
+/** The connection or the process has as many reservations as it may have. */
+function tooManyOpen(): GrpcDenial {
+  const text = `Too many reservations are open: at most ${MAX_OPEN_PER_CONNECTION} of one connection and ${MAX_OPEN} in all. Settle some, or give them a shorter ttl_ms.`;
+  return toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_RESERVATIONS');
+}
+
+/** The id names no reservation that is remembered. */
+function unknownReservation(): GrpcDenial {
+  const text = 'No reservation of this id is remembered; nothing was changed.';
+  return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');
+}
+
+/** The reservation has ended, or it has no ttl and ends with its connection. */
+function notRenewable(why: 'has-ended' | 'is-bound'): GrpcDenial {
+  const text =
+    why === 'has-ended'
+      ? 'The reservation has ended: reserve again.'
+      : 'The reservation is bound to its connection: only one with a ttl_ms is renewed.';
+  return toGrpcError(status.FAILED_PRECONDITION, text, 'RESERVATION_NOT_RENEWABLE');
 }

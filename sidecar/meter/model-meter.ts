@@ -1,7 +1,12 @@
 // The meter for model calls. It prices the estimate before a call and the provider's report after it.
 
-import { createModelCost, type OutputCap, type OutputPrice } from '../../core/call/cost.ts';
-import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import {
+  createModelCost,
+  createRequestCost,
+  type OutputCap,
+  type OutputPrice,
+} from '../../core/call/cost.ts';
+import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { TokenEstimate } from '../../core/call/token-estimate.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts';
@@ -9,13 +14,17 @@ import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
 import { inDearestMedia } from '../../core/price/media-bill.ts';
 import { isGuess, type Price } from '../../core/price/price.ts';
+import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../core/price/quote.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
 import { CallPricing } from './call-pricing.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
 import type { PriceSource } from './prices.ts';
-import { openQuotedCall } from './quoted-call.ts';
+
+const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS), spendMicros: 0 };
+
+type Terms = Omit<MeteredModelCall, 'reported' | 'progress' | 'guessed'>;
 
 /** A meter that learns in `estimator` and charges each call at the `prices` of the moment at which it began. */
 export function createModelMeter(
@@ -218,4 +227,52 @@ function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatu
   if (references !== undefined) return 'unseen';
   if (nonAsciiBytes > proseBytes && nonAsciiBytes > codeBytes) return 'non_ascii';
   return codeBytes > proseBytes ? 'code' : 'prose';
+}
+
+/**
+ * Every limit reserves the most that the call can cost, because such calls are few and dear. A call that ends without a
+ * report is charged that too: the provider finishes an image even if its client has left.
+ */
+function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPricing): MeteredModelCall {
+  const purchase = purchaseOf(quote, price);
+  const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : pricing.toUse(purchase.most);
+  const toReported = (usage: Usage): MeteredUse => {
+    const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
+    // A report in units that the model is not sold by says nothing about its cost.
+    const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
+    return isInOtherUnits ? most : pricing.toUse({ ...usage, sold });
+  };
+  return {
+    ...(purchase === undefined
+      ? { cost: createRequestCost(), metering: 'unreadable', why: quote.why }
+      : toTerms(purchase, pricing.toUse(purchase.expected), most)),
+    reported: (usage) => ({ use: toReported(usage), error: undefined }),
+    progress: () => ({ used: NO_USE, held: most }),
+    guessed: (_outputBytes, cut) => (cut === undefined || quote.hasSeveralReports ? most : toReported(cut)),
+  };
+}
+
+function toTerms({ whyUnbounded, isWithoutTokens }: Purchase, expected: MeteredUse, most: MeteredUse): Terms {
+  const isExact = isWithoutTokens && whyUnbounded === undefined;
+  const known = isExact ? most : NO_USE;
+  const spend =
+    most.spendMicros === undefined
+      ? undefined
+      : {
+          learned: most.spendMicros,
+          strict: most.spendMicros,
+          typical: expected.spendMicros ?? 0,
+          knownLearned: known.spendMicros ?? 0,
+          knownStrict: most.spendMicros,
+        };
+  const tokens = { learned: most.tokens, strict: most.tokens, typical: expected.tokens, known: known.tokens };
+  return {
+    cost: createModelCost({ ...tokens, outputBounded: true }, spend),
+    metering: spend === undefined ? 'without-price' : 'complete',
+    isPriceGuessed: most.isPriceGuessed,
+    isExact,
+    isWithoutTokens,
+    isUnbounded: whyUnbounded !== undefined,
+    why: whyUnbounded,
+  };
 }

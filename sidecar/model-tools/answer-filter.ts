@@ -1,11 +1,18 @@
 // Filters a provider's answers into the one answer that the agent gets. Each tool call is buffered until it is decided,
 // and so is everything after it.
 
+import type { JsonObject } from '../protocol/json/json.ts';
+import { type EventFraming, parseEvent } from '../protocol/tool-calls/framing.ts';
 import type { ToolNotice } from '../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../protocol/tool-calls/provider-calls.ts';
-import type { ModelAnswer, ToolCall, ToolDialect } from '../protocol/tool-calls/tool-dialect.ts';
+import type {
+  AnswerRewriter,
+  ModelAnswer,
+  Notices,
+  ToolCall,
+  ToolDialect,
+} from '../protocol/tool-calls/tool-dialect.ts';
 import { IncomingAnswer, type Passage } from './incoming-answer.ts';
-import { RewrittenAnswer } from './rewritten-answer.ts';
 
 /** The result for a withheld call. `notice` is undefined if no text may replace the call. */
 export type Withholding = { readonly notice: ToolNotice | undefined };
@@ -139,5 +146,66 @@ export class AnswerFilter {
     }
     this.#allowedCalls += passage.calls.length - notices.size;
     return this.#rewritten?.rewrite(passage, notices) ?? passage.text;
+  }
+}
+
+/** Text is latin1. Unchanged events keep their bytes. */
+class RewrittenAnswer {
+  readonly #rewriter: AnswerRewriter;
+  readonly #framing: EventFraming;
+  readonly #frames = new WeakMap<JsonObject, string>();
+  #isFirst: boolean;
+  #lastFrame = '';
+  /** Another answer has started, but has had no content yet. */
+  #awaitsAnswer = false;
+
+  /** `isFirst` is true if no event has been sent yet. */
+  constructor(rewriter: AnswerRewriter, framing: EventFraming, isFirst: boolean) {
+    this.#rewriter = rewriter;
+    this.#framing = framing;
+    this.#isFirst = isFirst;
+  }
+
+  rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
+    const framing = this.#framing;
+    const known = new Map(parsed);
+    const events: JsonObject[] = [];
+    let others = '';
+    let lastFrame: string | undefined;
+    for (const frame of framing.split(text)) {
+      const event = known.get(frame) ?? parseEvent(framing.dataOf(frame));
+      if (event !== undefined) {
+        this.#frames.set(event, frame);
+        events.push(event);
+      } else if (framing.isLast(frame)) lastFrame = frame;
+      else others += frame;
+    }
+    if (this.#awaitsAnswer) {
+      if (events.every((event) => Object.keys(event).length === 0)) return '';
+      this.#awaitsAnswer = false;
+      this.#lastFrame = '';
+      this.#rewriter.next();
+    }
+    this.#lastFrame = lastFrame ?? this.#lastFrame;
+    return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
+  }
+
+  /** See `AnswerRewriter.goOn`. If the next answer has no event, the previous one ends the body. */
+  next(): void {
+    this.#awaitsAnswer = true;
+  }
+
+  /** See `AnswerRewriter.end`. */
+  end(hasCalls: boolean): string {
+    return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
+  }
+
+  #write(events: readonly JsonObject[]): string {
+    let text = '';
+    for (const event of events) {
+      text += this.#framing.write(event, this.#frames.get(event), this.#isFirst);
+      this.#isFirst = false;
+    }
+    return text;
   }
 }

@@ -2,14 +2,19 @@
 // events of one turn of the event loop are recorded at the end of that turn.
 
 import type { Call } from '../../core/call/call.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import type { Chain } from '../../core/chain/chain.ts';
+import { rememberLast } from '../../core/common/remember-last.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import { toViolation } from '../../core/decide/deny.ts';
 import { type Denial, policyLabel, type Reason, type Violation } from '../../core/denial/denial.ts';
+import { modelName } from '../../core/estimate/model-family.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { OTHER } from '../../runtime/metric-definition.ts';
+import type { CounterSeries } from '../../runtime/telemetry.ts';
 import {
   type AbandonedCall,
   type CallObserver,
@@ -24,9 +29,7 @@ import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
 import type { CallHistory } from './call-history.ts';
 import type { DecisionLogger } from './decision-log.ts';
-import { HostLabels } from './host-labels.ts';
 import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
-import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
 
 /** The destinations that the recorder writes to, and the state that it reads. */
@@ -303,4 +306,87 @@ function recordSettlement(
 function recordEstimate(metrics: Metrics, { text, input, output }: EstimateError): void {
   metrics.estimateError.at({ direction: 'input', text }).record(input);
   if (output !== undefined) metrics.estimateError.at({ direction: 'output', text }).record(output);
+}
+
+const MAX_HOSTS = 100;
+const HOST = /[.:]/;
+
+/**
+ * Bounds the hosts in the metric label `upstream`. An agent that browses the web would otherwise use up the series of
+ * a metric, and leave none for its providers.
+ */
+class HostLabels {
+  readonly #named = new Set<string>();
+
+  /** The upstream of the call, or OTHER for a host after the first MAX_HOSTS. */
+  labelOf({ kind, upstream }: Call): string {
+    if (kind === 'LLM' || !HOST.test(upstream)) return upstream;
+    if (this.#named.size < MAX_HOSTS) this.#named.add(upstream);
+    return this.#named.has(upstream) ? upstream : OTHER;
+  }
+}
+
+/** Callers choose model names, so the cache is bounded. */
+const MAX_REMEMBERED = 1_000;
+
+type ModelSeries = {
+  readonly input: CounterSeries;
+  readonly cacheRead: CounterSeries;
+  readonly cacheWrite: CounterSeries;
+  readonly output: CounterSeries;
+  /** Created at the first priced call, so a model without a price has no such series. */
+  spend: CounterSeries | undefined;
+  guessed: CounterSeries | undefined;
+};
+
+/** Counts tokens and dollars of settled calls. */
+class ModelCounters {
+  readonly #metrics: Metrics;
+  readonly #known = new Map<string, ModelSeries>();
+
+  constructor(metrics: Metrics) {
+    this.#metrics = metrics;
+  }
+
+  /** Adds what a call used. `spendMicros` is undefined if the model has no price. */
+  add(call: Call, usage: Usage, spendMicros: number | undefined, guessedMicros: number): void {
+    const series = this.#seriesOf(call);
+    series.input.add(usage.inputTokens);
+    series.cacheRead.add(usage.cacheReadTokens);
+    series.cacheWrite.add(usage.cacheWriteTokens);
+    series.output.add(usage.outputTokens);
+    if (spendMicros === undefined) return;
+    series.spend ??= this.#metrics.spend.at(labelsOf(call));
+    series.spend.add(spendMicros);
+    if (guessedMicros === 0) return;
+    series.guessed ??= this.#metrics.guessedSpend.at(labelsOf(call));
+    series.guessed.add(guessedMicros);
+  }
+
+  #seriesOf(call: Call): ModelSeries {
+    const key = toKey(call.agent, call.upstream, call.model);
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    if (this.#known.size >= MAX_REMEMBERED) this.#known.clear();
+    const labels = labelsOf(call);
+    const { tokens } = this.#metrics;
+    const series: ModelSeries = {
+      input: tokens.at({ ...labels, direction: 'input' }),
+      cacheRead: tokens.at({ ...labels, direction: 'cache_read' }),
+      cacheWrite: tokens.at({ ...labels, direction: 'cache_write' }),
+      output: tokens.at({ ...labels, direction: 'output' }),
+      spend: undefined,
+      guessed: undefined,
+    };
+    this.#known.set(key, series);
+    return series;
+  }
+}
+
+const toKey = rememberLast(
+  (agent: string, upstream: string, model: string) => `${agent}\n${upstream}\n${model}`,
+);
+
+function labelsOf(call: Call): { readonly agent: string; readonly upstream: string; readonly model: string } {
+  return { agent: call.agent, upstream: call.upstream, model: modelName(call.model) };
 }

@@ -2,7 +2,6 @@
 // `explain`. A decision's id determines its slot, so no index is needed. Lines are written in batches.
 
 import { toSequence } from '../call/decision-id.ts';
-import { LineIndex, LineRing } from './line-ring.ts';
 import { LogFormat } from './log-format.ts';
 import {
   type DecisionLine,
@@ -11,7 +10,6 @@ import {
   type SettleLine,
   type SettlementRecord,
 } from './log-line.ts';
-import { SettlementTable } from './settlement-table.ts';
 
 export type DecisionLoggerOptions = {
   /** Writes one or more whole lines, and returns false if it dropped them. Undefined: lines stay only in memory. */
@@ -111,5 +109,150 @@ class Batch {
   close(): void {
     this.#closed = true;
     this.flush();
+  }
+}
+
+/** Longest UTF-8 form of one UTF-16 unit. */
+const MAX_UNIT_BYTES = 3;
+
+// A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
+// per call, and never touches memory that it does not need.
+
+/** The position of each sequence number's line in the ring. The slot is the sequence modulo the capacity. */
+export class LineIndex {
+  readonly sequences: Float64Array;
+  /** Position in the ring, counted in bytes ever put. */
+  readonly starts: Float64Array;
+  readonly lengths: Uint32Array;
+
+  constructor(capacity: number) {
+    this.sequences = new Float64Array(capacity).fill(-1);
+    this.starts = new Float64Array(capacity);
+    this.lengths = new Uint32Array(capacity);
+  }
+}
+
+/** Stores lines by sequence number. Each kind of line has its own index. */
+export class LineRing {
+  readonly #block: Buffer;
+  /** Bytes ever put, gaps included. A position modulo the block's size is its offset in the block. */
+  #head = 0;
+
+  constructor(sizeBytes: number) {
+    this.#block = Buffer.allocUnsafeSlow(sizeBytes);
+  }
+
+  /**
+   * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
+   * first. The line is dropped if its slot has a newer one, or if it may not fit in the block.
+   */
+  put(line: string, sequence: number, index: LineIndex): void {
+    const slot = sequence % index.sequences.length;
+    const size = this.#block.length;
+    const roomBytes = line.length * MAX_UNIT_BYTES;
+    if ((index.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
+    const offset = this.#head % size;
+    // A line never wraps around, so the rest of the block is skipped.
+    if (offset + roomBytes > size) this.#head += size - offset;
+    const start = this.#head;
+    const length = this.#block.write(line, start % size);
+    this.#head += length;
+    index.sequences[slot] = sequence;
+    index.starts[slot] = start;
+    index.lengths[slot] = length;
+  }
+
+  /** The line of that sequence; '' if it was never stored or has been evicted. */
+  get(sequence: number, index: LineIndex): string {
+    const slot = sequence % index.sequences.length;
+    const start = index.starts[slot] ?? 0;
+    if (index.sequences[slot] !== sequence || this.#head - start > this.#block.length) return '';
+    const offset = start % this.#block.length;
+    return this.#block.toString('utf8', offset, offset + (index.lengths[slot] ?? 0));
+  }
+}
+
+const SEQUENCE = 0;
+const WALL_MS = 1;
+const STATUS = 2;
+const INPUT_TOKENS = 3;
+const CACHE_READ_TOKENS = 4;
+const CACHE_WRITE_TOKENS = 5;
+const OUTPUT_TOKENS = 6;
+const COST_MICROS = 7;
+const DURATION_MS = 8;
+const ENDING = 9;
+const COLUMNS = 10;
+
+/** The non-numeric fields of a settlement. There are few distinct combinations. */
+type SettlementKind = Pick<
+  SettlementRecord,
+  'outcome' | 'reason' | 'estimated' | 'isPriceGuessed' | 'cut' | 'origin'
+>;
+
+// Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
+
+/** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
+class SettlementTable {
+  /** Sequences are stored plus 1, so that 0 marks an empty row. */
+  readonly #rows: Float64Array;
+  readonly #capacity: number;
+  readonly #endings: SettlementKind[] = [];
+
+  constructor(capacity: number) {
+    this.#rows = new Float64Array(capacity * COLUMNS);
+    this.#capacity = capacity;
+  }
+
+  /** Stores a settlement, unless its row already has a newer one. */
+  put(sequence: number, settlement: SettlementRecord): void {
+    const rows = this.#rows;
+    const at = (sequence % this.#capacity) * COLUMNS;
+    if ((rows[at + SEQUENCE] ?? 0) > sequence + 1) return;
+    rows[at + SEQUENCE] = sequence + 1;
+    rows[at + WALL_MS] = settlement.wallMs;
+    rows[at + STATUS] = settlement.status;
+    rows[at + INPUT_TOKENS] = settlement.usage.inputTokens;
+    rows[at + CACHE_READ_TOKENS] = settlement.usage.cacheReadTokens;
+    rows[at + CACHE_WRITE_TOKENS] = settlement.usage.cacheWriteTokens;
+    rows[at + OUTPUT_TOKENS] = settlement.usage.outputTokens;
+    rows[at + COST_MICROS] = settlement.costMicros;
+    rows[at + DURATION_MS] = settlement.durationMs;
+    rows[at + ENDING] = this.#indexOf(settlement);
+  }
+
+  /** The fields that the settlement's line shows. Undefined if it was never stored or has been evicted. */
+  get(sequence: number): Omit<SettlementRecord, 'id'> | undefined {
+    const cell = (column: number): number => this.#rows[(sequence % this.#capacity) * COLUMNS + column] ?? 0;
+    const ending = this.#endings[cell(ENDING)];
+    if (ending === undefined || cell(SEQUENCE) !== sequence + 1) return undefined;
+    return {
+      ...ending,
+      wallMs: cell(WALL_MS),
+      status: cell(STATUS),
+      usage: {
+        inputTokens: cell(INPUT_TOKENS),
+        cacheReadTokens: cell(CACHE_READ_TOKENS),
+        cacheWriteTokens: cell(CACHE_WRITE_TOKENS),
+        outputTokens: cell(OUTPUT_TOKENS),
+      },
+      costMicros: cell(COST_MICROS),
+      durationMs: cell(DURATION_MS),
+    };
+  }
+
+  #indexOf({ outcome, reason, estimated, isPriceGuessed, cut, origin }: SettlementKind): number {
+    const known = this.#endings.findIndex(
+      (other) =>
+        other.outcome === outcome &&
+        other.reason === reason &&
+        other.estimated === estimated &&
+        other.isPriceGuessed === isPriceGuessed &&
+        other.cut === cut &&
+        other.origin === origin,
+    );
+    return known >= 0
+      ? known
+      : this.#endings.push({ outcome, reason, estimated, isPriceGuessed, cut, origin }) - 1;
   }
 }

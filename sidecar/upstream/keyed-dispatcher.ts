@@ -2,10 +2,17 @@
 // masks the key in the response.
 
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
-import { type Fields, withoutFields } from '../http1/fields.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type {
+  Dispatcher,
+  OutgoingRequest,
+  ResponseHandler,
+  Switched,
+  Transfer,
+} from '../http1/dispatcher.ts';
+import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import type { ResponseHead } from '../http1/head.ts';
 import type { Service } from '../protocol/protocol.ts';
-import { MaskedResponse } from './masked-response.ts';
 import type { ProviderKey } from './provider-key.ts';
 import { UnsentError } from './upstream-error.ts';
 
@@ -75,4 +82,87 @@ function withoutKeyParameter(
 export function failSoon(handler: ResponseHandler, error: Error): Transfer {
   const failing = setImmediate(() => handler.onError(error));
   return { pause: () => undefined, resume: () => undefined, abort: () => clearImmediate(failing) };
+}
+
+/** A shorter key, such as `anything`, may be a word that a model writes. It is masked only in errors. */
+const MIN_UNIQUE_LENGTH = 16;
+
+// Masks the API key in a response. Providers and gateways quote a key that they reject.
+
+/**
+ * Replaces each character of the key with `*`, so lengths do not change. Buffers only bytes that may be the start of
+ * the key.
+ */
+export class MaskedResponse implements ResponseHandler {
+  readonly #handler: ResponseHandler;
+  readonly #key: string;
+  #treatment: 'mask' | 'pass' | 'drop' = 'mask';
+  #held: Buffer = NO_BYTES;
+
+  /** `key`: ASCII, not empty. */
+  constructor(handler: ResponseHandler, key: string) {
+    this.#handler = handler;
+    this.#key = key;
+  }
+
+  onSent(): void {
+    this.#handler.onSent();
+  }
+
+  onHead({ status, reason, fields, ...rest }: ResponseHead): void {
+    const isCompressed = (fieldValue(fields, 'content-encoding') ?? 'identity').toLowerCase() !== 'identity';
+    if (status >= 300) this.#treatment = isCompressed ? 'drop' : 'mask';
+    else this.#treatment = this.#key.length < MIN_UNIQUE_LENGTH ? 'pass' : 'mask';
+    const kept =
+      this.#treatment === 'drop' ? withoutFields(fields, ['content-encoding', 'content-length']) : fields;
+    this.#handler.onHead({ ...rest, status, reason: this.#maskText(reason), fields: this.#maskFields(kept) });
+  }
+
+  onData(data: Buffer): void {
+    const masked = this.#mask(data);
+    const end = masked.length - this.#begunBytes(masked);
+    this.#held = masked.subarray(end);
+    if (end > 0) this.#handler.onData(masked.subarray(0, end));
+  }
+
+  onEnd(data: Buffer, trailers: Fields): void {
+    this.#handler.onEnd(this.#mask(data), this.#maskFields(trailers));
+  }
+
+  onError(error: unknown): void {
+    this.#handler.onError(error);
+  }
+
+  onSwitched({ fields, stream }: Switched): void {
+    if (this.#key.length < MIN_UNIQUE_LENGTH) this.#treatment = 'pass';
+    const mask = (message: Buffer): Buffer => this.#mask(message);
+    this.#handler.onSwitched?.({ fields: this.#maskFields(fields), stream, mask });
+  }
+
+  #maskText(text: string): string {
+    return this.#treatment === 'pass' ? text : text.replaceAll(this.#key, '*'.repeat(this.#key.length));
+  }
+
+  #maskFields(fields: Fields): Fields {
+    return fields.map((text, at) => (at % 2 === 0 ? text : this.#maskText(text)));
+  }
+
+  /** Returns the buffered bytes and `data`, masked. */
+  #mask(data: Buffer): Buffer {
+    if (this.#treatment !== 'mask') return this.#treatment === 'pass' ? data : NO_BYTES;
+    const bytes = this.#held.length === 0 ? data : Buffer.concat([this.#held, data]);
+    return bytes.includes(this.#key)
+      ? Buffer.from(this.#maskText(bytes.toString('latin1')), 'latin1')
+      : bytes;
+  }
+
+  /** The number of trailing bytes that are a prefix of the key. */
+  #begunBytes(bytes: Buffer): number {
+    if (this.#treatment !== 'mask') return 0;
+    const tail = bytes.toString('latin1', Math.max(0, bytes.length - this.#key.length + 1));
+    const first = this.#key.charAt(0);
+    for (let at = tail.indexOf(first); at >= 0; at = tail.indexOf(first, at + 1))
+      if (this.#key.startsWith(tail.slice(at))) return tail.length - at;
+    return 0;
+  }
 }

@@ -2,12 +2,12 @@
 
 import type { LookupFunction } from 'node:net';
 import { ConnectionPool } from '../http1/connection-pool.ts';
-import type { Dispatcher } from '../http1/dispatcher.ts';
+import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
+import { failSoon } from './keyed-dispatcher.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
-import { RegionalDispatcher } from './regional-dispatcher.ts';
-import { TrustingDispatcher } from './trusting-dispatcher.ts';
+import { UnsentError } from './upstream-error.ts';
 
 /** One service that calls are forwarded to. */
 export type Upstream = {
@@ -128,4 +128,73 @@ function trustedWith(certificates: readonly string[]): string[] | undefined {
   const all = [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
   // A bundle repeats most of them, with other line breaks, and each takes time and memory to parse.
   return [...new Map(all.map((pem) => [pem.replaceAll(/\s/g, ''), pem])).values()];
+}
+
+/** More than any provider has. It is bounded because callers choose the names. */
+const MAX_REGIONS = 128;
+
+/** A dispatcher for a provider with a host in each region. The path of a request names the region. */
+export class RegionalDispatcher implements Dispatcher {
+  readonly #originOf: (target: string) => string;
+  readonly #open: (url: URL) => Dispatcher;
+  readonly #dispatchers = new Map<string, Dispatcher>();
+
+  /** `open` is called once for each origin, at its first request. */
+  constructor(originOf: (target: string) => string, open: (url: URL) => Dispatcher) {
+    this.#originOf = originOf;
+    this.#open = open;
+  }
+
+  dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
+    const origin = this.#originOf(request.target);
+    const known = this.#dispatchers.get(origin);
+    if (known === undefined && this.#dispatchers.size >= MAX_REGIONS)
+      return failSoon(
+        handler,
+        new UnsentError(`Calls have named ${MAX_REGIONS} regions: check the location.`),
+      );
+    const dispatcher = known ?? this.#open(new URL(origin));
+    if (known === undefined) this.#dispatchers.set(origin, dispatcher);
+    return dispatcher.dispatch(request, handler);
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all([...this.#dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
+  }
+}
+
+/** How many old dispatchers are kept for their calls in flight. An older one is destroyed with its calls. */
+const MAX_EARLIER = 16;
+
+/**
+ * A dispatcher for an origin whose CAs can change. Each change opens a new dispatcher; calls in flight finish on the
+ * old one.
+ */
+class TrustingDispatcher implements Dispatcher {
+  readonly #cas: PodCas;
+  readonly #open: (certificates: readonly string[]) => Dispatcher;
+  readonly #earlier: Dispatcher[] = [];
+  #trusted: readonly string[] = [];
+  #current: Dispatcher;
+
+  /** The constructor calls `open` once. Only that call may throw. */
+  constructor(cas: PodCas, open: (certificates: readonly string[]) => Dispatcher) {
+    this.#cas = cas;
+    this.#open = open;
+    this.#current = open(this.#trusted);
+  }
+
+  dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
+    const { certificates } = this.#cas;
+    if (certificates !== this.#trusted) {
+      this.#trusted = certificates;
+      if (this.#earlier.push(this.#current) > MAX_EARLIER) void this.#earlier.shift()?.destroy();
+      this.#current = this.#open(certificates);
+    }
+    return this.#current.dispatch(request, handler);
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all([...this.#earlier, this.#current].map((dispatcher) => dispatcher.destroy()));
+  }
 }

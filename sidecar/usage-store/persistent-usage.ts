@@ -15,8 +15,9 @@ import type { OnEvent } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
 import { SharedBudgets } from './shared-budgets.ts';
-import { openSqliteUseStore } from './sqlite-use-store.ts';
+import { DELETE, openUseDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
 import { type SaverObserver, UseSaver } from './use-saver.ts';
+import type { UseStore } from './use-store.ts';
 
 /** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
 export type BudgetFolder = {
@@ -50,6 +51,9 @@ type Context = {
 };
 
 const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
+
+/** Takes an exclusive lock, which is held until the database is closed. */
+const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
 
 /** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
 export function openPersistentUsage(
@@ -133,4 +137,33 @@ function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, 
 function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
   const detail = isFailing ? 'Usage cannot be saved: budgets deny calls.' : 'Usage is saved.';
   return { name: 'state', ok: !isFailing, detail, advisory: true };
+}
+
+// The SQLite usage store of a single process. Each write is one transaction that is on disk before it returns.
+
+/** Opens the store in a directory. Throws the Problems of `openUseDatabase`. */
+export function openSqliteUseStore(directory: string): UseStore {
+  const { database, file, checkPlace } = openUseDatabase(directory, ALONE);
+  const upsert = database.prepare(UPSERT);
+  const remove = database.prepare(DELETE);
+  return {
+    load: () => {
+      const rows = database.prepare('SELECT * FROM bucket_use').all();
+      return rows.map((row) => toRecord(row, file));
+    },
+    save: ({ forgotten, records }) => {
+      checkPlace();
+      database.exec('BEGIN IMMEDIATE');
+      try {
+        for (const { ruleId, kind, key } of forgotten) remove.run(ruleId, kind, JSON.stringify(key));
+        for (const record of records) upsert.run(...toRow(record));
+        database.exec('COMMIT');
+      } catch (error) {
+        // SQLite has rolled back by itself after some errors.
+        if (database.isTransaction) database.exec('ROLLBACK');
+        throw toStateProblem(error, file);
+      }
+    },
+    close: () => database.close(),
+  };
 }

@@ -1,6 +1,6 @@
 // The front end for WebSockets. It answers handshakes and keeps the open sockets. Start here to follow a socket:
 // 1. `serve` verifies the caller, and checks that the socket can be governed.
-// 2. upstream-handshake.ts opens the socket at the upstream, before the agent gets its 101.
+// 2. The socket is opened at the upstream, before the agent gets its 101.
 // 3. proxied-socket.ts connects both, and a `Session` turns their messages into calls.
 // 4. socket-call.ts hands each call to an `Exchange` (../http-proxy/exchange.ts).
 
@@ -13,7 +13,12 @@ import { maxHeldBytes } from '../http-proxy/held-bodies.ts';
 import { ProxiedRequest } from '../http-proxy/proxied-request.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
-import type { Switched } from '../http1/dispatcher.ts';
+import { toUpstreamRequest } from '../http-proxy/upstream-request.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { ResponseHandler, Switched, Transfer } from '../http1/dispatcher.ts';
+import { withoutFields } from '../http1/fields.ts';
+import type { ResponseHead } from '../http1/head.ts';
+import { TransferError } from '../http1/transfer-error.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
@@ -21,7 +26,6 @@ import { type Handshake, ProxiedSocket, type Session } from './proxied-socket.ts
 import { openVoiceSession, voiceDenialOf } from './realtime/voice-sessions.ts';
 import { Conversations } from './responses/conversations.ts';
 import { ResponsesSession } from './responses/responses-session.ts';
-import { type HandshakeResult, UpstreamHandshake } from './upstream-handshake.ts';
 
 /** The most sockets, open or opening. Each has two connections. */
 const MAX_SOCKETS = 1_024;
@@ -155,4 +159,73 @@ function passRefusal(
   response.keepsAlive = false;
   response.begin(head.status, [...forwarded, 'content-length', String(body.length)], head.reason);
   response.end(body);
+}
+
+/** The most bytes of an error response that are passed on. */
+const MAX_REFUSAL_BYTES = 64 * 1_024;
+
+type HandshakeResult =
+  | { readonly kind: 'switched'; readonly switched: Switched }
+  | { readonly kind: 'refused'; readonly head: ResponseHead; readonly body: Buffer }
+  | { readonly kind: 'failed'; readonly error: unknown; readonly wasSent: boolean };
+
+/** Asks an upstream to open a WebSocket, through the dispatcher that has its CAs, its proxy and its key. */
+class UpstreamHandshake implements ResponseHandler {
+  readonly #done: (result: HandshakeResult) => void;
+  readonly #timer: NodeJS.Timeout;
+  readonly #transfer: Transfer;
+  #wasSent = false;
+  #head: ResponseHead | undefined;
+  #body: Buffer = NO_BYTES;
+
+  /** Calls `done` once, within `timeoutMs`, unless it is aborted. The agent's own handshake key is sent. */
+  constructor({ request, caller }: Handshake, timeoutMs: number, done: (result: HandshakeResult) => void) {
+    const { messages, upstream, target } = request;
+    // The sidecar reads every message, so it negotiates no compression.
+    const forwarded = withoutFields(caller.headers.forwarded, ['sec-websocket-extensions']);
+    const sent = { headers: { ...caller.headers, forwarded }, body: NO_BYTES, splices: [] };
+    const outgoing = toUpstreamRequest(messages, upstream, target, { ...sent, idleTimeoutMs: 2 * timeoutMs });
+    this.#done = done;
+    this.#timer = setTimeout(() => this.onError(new TransferError('RESPONSE_TIMEOUT')), timeoutMs);
+    this.#transfer = upstream.dispatcher.dispatch({ ...outgoing, upgrade: 'websocket' }, this);
+  }
+
+  abort(): void {
+    clearTimeout(this.#timer);
+    this.#transfer.abort();
+  }
+
+  onSent(): void {
+    this.#wasSent = true;
+  }
+
+  onSwitched(switched: Switched): void {
+    clearTimeout(this.#timer);
+    this.#done({ kind: 'switched', switched });
+  }
+
+  onHead(head: ResponseHead): void {
+    this.#head = head;
+  }
+
+  onData(data: Buffer): void {
+    this.#body = Buffer.concat([this.#body, data]);
+    if (this.#body.length <= MAX_REFUSAL_BYTES) return;
+    this.abort();
+    this.#body = NO_BYTES;
+    this.onEnd(NO_BYTES);
+  }
+
+  onEnd(data: Buffer): void {
+    clearTimeout(this.#timer);
+    const head = this.#head;
+    if (head !== undefined) this.#done({ kind: 'refused', head, body: Buffer.concat([this.#body, data]) });
+  }
+
+  onError(error: unknown): void {
+    clearTimeout(this.#timer);
+    // Deferred, because a dispatcher may fail before it has returned the transfer.
+    queueMicrotask(() => this.#transfer.abort());
+    this.#done({ kind: 'failed', error, wasSent: this.#wasSent });
+  }
 }

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
-import { trustWebhooks } from '../../operator/kube/certificates/webhook-trust.ts';
+import { trustWebhooks } from '../../operator/kube/certificates/trust-keeper.ts';
 import { type ApiServer, startApiServer } from '../kube/api-server.ts';
 import { type OperatorClient, openClient } from '../kube/operator-client.ts';
 import { WEBHOOKS } from '../kube/webhooks.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod, PodSpec } from '../../operator/inject/pod.ts';
-import { BoundsWatch } from '../../operator/kube/admission/bounds-watch.ts';
+import { BoundsWatch } from '../../operator/kube/admission/webhooks.ts';
 import { patched } from '../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';
 import { until } from '../sidecar/until.ts';

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
-import { MAX_RECORDS, pruneHistories } from '../../operator/prune-histories.ts';
-import { MemoryKeys } from '../../operator/store/memory-keys.ts';
-import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { MAX_RECORDS, pruneHistories } from '../../operator/control-replica.ts';
+import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
 import { createClock } from '../../runtime/clock.ts';
 
 it.each(['approvals/answers', 'budgets/acts'])('of %s the newest are kept', async (name) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createEventLoopDelay } from '../../runtime/event-loop-delay.ts';
+import { createEventLoopDelay } from '../../runtime/instruments.ts';
 
 describe('the delay of the event loop', () => {
   it('is nothing at first, then shows a block once, and starts again', async () => {

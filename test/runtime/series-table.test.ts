@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SeriesTable } from '../../runtime/series-table.ts';
+import { SeriesTable } from '../../runtime/telemetry.ts';
 
 const LABELS = { policy: 'open', outcome: ['allow', 'deny'], limit: 'open' } as const;
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
-import { SETTLED_MS } from '../../operator/membership/claim-plan.ts';
+import { SETTLED_MS } from '../../operator/membership/membership.ts';
 import { until } from '../sidecar/until.ts';
 import { BUDGET, createJudge, POLICY, RATES, SHARD } from './limits.ts';
 import { MixedCluster } from './mixed-cluster.ts';

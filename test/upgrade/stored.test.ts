@@ -11,7 +11,7 @@ import type { UseRecord } from '../../core/key/durable-use.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { openSqliteUseStore } from '../../sidecar/usage-store/sqlite-use-store.ts';
+import { openSqliteUseStore } from '../../sidecar/usage-store/persistent-usage.ts';
 import { budgetAct } from '../core/extra/acts.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { callMany, startControlled } from '../sidecar/control/controlled.ts';

@@ -1,14 +1,16 @@
 // Converts a removal plan to steps, each with a description and an action. So a dry run shows exactly what a run does.
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { toUninstalledStatus } from '../../../operator/kube/status/uninstalled-status.ts';
-import { countPods } from '../../doctor/components.ts';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { countPods, livePods, workloadOf } from '../../doctor/components.ts';
 import { wordsOf } from '../../doctor/policy-words.ts';
+import type { PodResource } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
-import { restartAgents } from './agent-restart.ts';
 import { runHelm } from './helm.ts';
-import type { RemovalPlan } from './removal-plan.ts';
+import type { RemovalPlan, Restart } from './removal-plan.ts';
 import { findStalePolicies, WEBHOOK_TYPE } from './removal-survey.ts';
 
 /** `run` rejects with a Problem. A completed step does not appear in later plans. */
@@ -16,6 +18,8 @@ export type RemovalStep = { readonly words: string; run(): Promise<unknown> };
 
 /** Maximum concurrent kubectl processes. */
 const MAX_PATCHES = 8;
+
+const POLL_MS = 500;
 
 /** The steps in order. The control plane is removed last, because sidecars need it until their pods are replaced. */
 export function toSteps(plan: RemovalPlan, kubectl: Kubectl, timeoutMs: number): readonly RemovalStep[] {
@@ -69,4 +73,55 @@ async function markPolicies(kubectl: Kubectl): Promise<void> {
   const policies = await findStalePolicies(kubectl);
   for (let at = 0; at < policies.length; at += MAX_PATCHES)
     await Promise.all(policies.slice(at, at + MAX_PATCHES).map(mark));
+}
+
+/**
+ * Rejects with a Problem (UNAVAILABLE) that says how to continue. `timeoutMs` applies to a rollout, or to each deleted
+ * pod.
+ */
+async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
+  const { namespace, workload, way } = restart;
+  try {
+    await (way === 'rollout' ? rollOut : deleteInTurn)(kubectl, restart, timeoutMs);
+  } catch (error) {
+    const fix =
+      'Flyball stays installed for the sidecars that run. Fix it or scale it to 0, and run this again';
+    const message = `${workload} in ${namespace} did not become ready without a sidecar (${toProblem(error).message}). ${fix}`;
+    throw new Problem('UNAVAILABLE', message, error);
+  }
+}
+
+async function rollOut(kubectl: Kubectl, { namespace, workload }: Restart, timeoutMs: number): Promise<void> {
+  await kubectl.run('rollout', 'restart', workload, '-n', namespace);
+  await kubectl.run('rollout', 'status', workload, '-n', namespace, `--timeout=${timeoutMs}ms`);
+}
+
+async function deleteInTurn(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
+  const ready = await countReady(kubectl, restart);
+  for (const { metadata } of restart.pods) {
+    const endMs = performance.now() + timeoutMs;
+    await kubectl.run(
+      'delete',
+      'pod',
+      metadata.name,
+      '-n',
+      restart.namespace,
+      '--ignore-not-found',
+      '--wait=false',
+    );
+    while ((await countReady(kubectl, restart)) < ready) {
+      if (performance.now() > endMs)
+        throw new Problem('UNAVAILABLE', `no ready pod replaced ${metadata.name}`);
+      await pause(POLL_MS);
+    }
+  }
+}
+
+async function countReady(kubectl: Kubectl, { namespace, workload }: Restart): Promise<number> {
+  const pods = await kubectl.listIn<PodResource>(namespace, 'pods');
+  return livePods({ pods })
+    .filter((pod) => workloadOf(pod) === workload)
+    .filter(({ status }) =>
+      status?.conditions?.some((each) => each.type === 'Ready' && each.status === 'True'),
+    ).length;
 }

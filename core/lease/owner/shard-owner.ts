@@ -8,10 +8,9 @@ import type { BudgetAction, BudgetResult } from '../../extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
-import { NORMAL } from '../../policy/priority.ts';
+import { highestIn, NORMAL, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
 import type { KeyStanding } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
-import { CappedPriority } from './capped-priority.ts';
 import { type HeldShare, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
@@ -357,5 +356,26 @@ export class ShardOwner {
       session.acknowledge((spent) => this.#decider.durable?.isUnsaved(spent.slots) === true);
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
+  }
+}
+
+// Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify it.
+// Invariant: no weight is above the highest one that the policies give in the sidecar's namespace.
+
+/** Valid for one revision of the policies. */
+export class CappedPriority {
+  readonly #rules: readonly PriorityRule[];
+  /** By namespace. */
+  readonly #highest = new Map<string, Priorities>();
+
+  constructor(rules: readonly PriorityRule[] = []) {
+    this.#rules = rules;
+  }
+
+  /** The weight under `limit` of a sidecar in `namespace`. */
+  weightOf(reported: Priorities, namespace: string, limit: LimitRule): number {
+    const highest = this.#highest.get(namespace) ?? highestIn(namespace, this.#rules);
+    this.#highest.set(namespace, highest);
+    return Math.min(weightUnder(reported, limit), weightUnder(highest, limit));
   }
 }

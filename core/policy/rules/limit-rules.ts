@@ -1,17 +1,15 @@
 // Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
 
 import { UNITS, type Unit } from '../../call/unit.ts';
+import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
-import { doubtful, type Finding, invalid, type Path } from '../finding.ts';
+import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
+import { isLogged, leastStrictBucket, MOST_LOGGED } from '../strict.ts';
 import { parseAmount, spellAmounts } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
-import { checkLasting } from './budget-rules.ts';
 import { checkEffects } from './effect-rules.ts';
 import { checkIdle } from './idle-rules.ts';
 import { checkSessions } from './session-rules.ts';
-import { checkStrict } from './strict-rules.ts';
-import { checkSum } from './sum-rules.ts';
-import { checkTimeZone } from './time-zone-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -21,6 +19,25 @@ const HOUR_MS = 3_600_000;
 const NOT_STRICT: ReadonlySet<Unit> = new Set(['Concurrency', 'Sessions']);
 
 const BOUNDS = ['rates', 'budget', 'max'] as const;
+
+/** Abbreviations that Intl does not know, or takes for a place that few people mean, such as BST for Dhaka. */
+const PLACES: readonly (readonly [RegExp, string])[] = [
+  [/^P[SD]?T$/i, 'America/Los_Angeles'],
+  [/^M[SD]?T$/i, 'America/Denver'],
+  [/^C[SD]?T$/i, 'America/Chicago'],
+  [/^E[SD]?T$/i, 'America/New_York'],
+  [/^BST$/i, 'Europe/London'],
+  [/^(?:CEST|MES?Z)$/i, 'Europe/Berlin'],
+  [/^EEST$/i, 'Europe/Athens'],
+  [/^MSK$/i, 'Europe/Moscow'],
+  [/^IST$/i, 'Asia/Kolkata'],
+  [/^SGT$/i, 'Asia/Singapore'],
+  [/^HKT$/i, 'Asia/Hong_Kong'],
+  [/^KST$/i, 'Asia/Seoul'],
+  [/^AE[SD]T$/i, 'Australia/Sydney'],
+  [/^NZ[SD]T$/i, 'Pacific/Auckland'],
+  [/^BRT$/i, 'America/Sao_Paulo'],
+];
 
 /** All findings for the raw limit at `path`. */
 export function checkLimit(limit: Fields, path: Path): Finding[] {
@@ -172,4 +189,135 @@ export function checkRepeats(list: unknown, path: Path): Finding[] {
     if (items.indexOf(item) === position || typeof item === 'object') return [];
     return [invalid([...path, position], 'is in the list twice: remove one')];
   });
+}
+
+/** Findings in `budget.pace` and `cheaperModels` of the raw limit at `path`. */
+function checkLasting(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
+  return [
+    ...checkPace(mapOf(limit.budget), [...path, 'budget', 'pace']),
+    ...checkCheaperModels(limit, unit, [...path, 'cheaperModels']),
+  ];
+}
+
+function checkPace({ pace, period }: Fields, path: Path): Finding[] {
+  if (pace === undefined || period !== 'Total') return [];
+  return [
+    invalid(path, 'does not go with period Total, which never ends: remove it, or give another period'),
+  ];
+}
+
+function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
+  if (limit.cheaperModels === undefined) return [];
+  if (limit.budget === undefined || (unit !== undefined && unit !== 'USD'))
+    return [invalid(path, 'goes only with a budget in USD: move it to a limit with unit: USD and budget')];
+  const entries = listOf(limit.cheaperModels).map(mapOf);
+  return entries.flatMap(({ fromSpentPercent, replace, with: model }, at) => {
+    if (typeof replace !== 'string') return [];
+    if (replace === model)
+      return [invalid([...path, at, 'with'], 'is the model that it replaces: name a cheaper one')];
+    const first = entries.findIndex(
+      (other) =>
+        other.fromSpentPercent === fromSpentPercent && other.replace === replace && other.with === model,
+    );
+    return first >= 0 && first < at ? [invalid([...path, at], 'is in the list twice: remove one')] : [];
+  });
+}
+
+/** Findings for a raw rate; none if it is not strict, or its limit is invalid. */
+function checkStrict(rate: Fields, unit: Unit, path: Path): Finding[] {
+  const limit = parseAmount(unit, rate.limit);
+  if (rate.strict !== true || limit.kind === 'invalid') return [];
+  if (limit.steps === 0) {
+    const message = 'has no effect with limit 0, which forbids every call: remove it';
+    return [invalid([...path, 'strict'], message)];
+  }
+  const burst = parseAmount(unit, rate.burst);
+  const written = burst.kind === 'invalid' ? undefined : burst.steps;
+  if (isLogged(unit, limit.steps)) return written === undefined ? [] : [besideLog(unit, path)];
+  return checkBucket(limit.steps, written, path);
+}
+
+function besideLog(unit: Unit, path: Path): Finding {
+  const message = `has no effect beside strict, which counts up to ${MOST_LOGGED} ${unit} one by one: remove it`;
+  return invalid([...path, 'burst'], message);
+}
+
+function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
+  const least = leastStrictBucket(limit);
+  if (burst === undefined) {
+    const message = 'is too small to be strict: its bucket would hold one call and never refill; raise it';
+    return least < limit ? [] : [invalid([...path, 'limit'], message)];
+  }
+  if (burst >= limit) {
+    const message =
+      'must be below limit if strict is true, or nothing is left to refill: lower it or remove it';
+    return [invalid([...path, 'burst'], message)];
+  }
+  if (burst >= least) return [];
+  const message =
+    'has no effect beside strict, where the bucket holds a fifth of limit: raise it above that or remove it';
+  return [invalid([...path, 'burst'], message)];
+}
+
+/** Findings of a limit of any unit as written. */
+function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
+  const { argument, match, reserve, rates, budget } = limit;
+  const at = (isWrong: boolean, where: Path, message: string): Finding[] =>
+    isWrong ? [invalid([...path, ...where], message)] : [];
+  if (unit !== 'ArgumentSum')
+    return at(
+      argument !== undefined,
+      ['argument'],
+      `has no effect with unit ${unit}: remove it or count ArgumentSum`,
+    );
+  const checkZero = (bound: unknown, where: Path): Finding[] => {
+    const amount = parseAmount(unit, mapOf(bound).limit);
+    const isZero = amount.kind === 'amount' && amount.steps === 0;
+    return at(
+      isZero,
+      [...where, 'limit'],
+      'leaves nothing to sum: raise it, or deny the tool by restrictedTools',
+    );
+  };
+  return [
+    ...at(argument === undefined, [], 'does not say what ArgumentSum sums: add argument, such as amount'),
+    ...at(
+      mapOf(match).tools === undefined,
+      [],
+      'would deny every call without that argument: add match.tools',
+    ),
+    ...at(
+      reserve !== undefined,
+      ['reserve'],
+      'has no effect with unit ArgumentSum, which is exact: remove it',
+    ),
+    ...checkZero(budget, ['budget']),
+    ...listOf(rates).flatMap((rate, position) => checkZero(rate, ['rates', position])),
+  ];
+}
+
+/** Findings for a `timeZone` as written. */
+function checkTimeZone(name: unknown, path: Path): Finding[] {
+  if (typeof name !== 'string') return [];
+  const usual = PLACES.find(([names]) => names.test(name))?.[1];
+  if (isTimeZone(name))
+    return usual === undefined
+      ? []
+      : [doubtful(path, `has no daylight saving time: write a place such as ${usual}`)];
+  const resolved = placeOfAbbreviation(name);
+  const message = `is an abbreviation, which can mean several time zones: write a place such as ${usual ?? resolved}`;
+  // Earlier versions accepted every name that Intl knows.
+  if (resolved !== undefined && resolved !== name) return [outdated(path, message, 'until then UTC counts')];
+  return [
+    invalid(path, usual === undefined ? 'must be an IANA time zone such as Europe/Paris or UTC' : message),
+  ];
+}
+
+/** The IANA zone that Intl resolves an abbreviation such as PST to; undefined if Intl does not know the name. */
+function placeOfAbbreviation(name: string): string | undefined {
+  try {
+    return new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone;
+  } catch {
+    return undefined;
+  }
 }

@@ -2,16 +2,23 @@
 // are wrong. They skip missing or malformed values, which the shape check reports.
 
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
+import { parseTimestamp } from '../../common/timestamp.ts';
 import { POLICY_KINDS, type PolicyKind } from '../description.ts';
-import { type Finding, invalid } from '../finding.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
-import { checkLimit } from './limit-rules.ts';
-import { checkSelector } from './selector-rules.ts';
+import { TARGET_PARTS } from '../stop-rule.ts';
+import { parseDuration } from '../value/duration.ts';
+import { checkLimit, checkRepeats } from './limit-rules.ts';
 import { checkSessionBounds } from './session-rules.ts';
-import { checkStops } from './stop-rules.ts';
 import { checkTexts } from './text-rules.ts';
-import { checkTools } from './tool-rules.ts';
 import { checkWhens } from './when-rules.ts';
+
+const HOUR_MS = 3_600_000;
+
+const TASK_TIMES = [
+  { field: 'after', leastMs: 0, mostMs: HOUR_MS, range: '0s to 1h' },
+  { field: 'resultTTL', leastMs: 1_000, mostMs: 24 * HOUR_MS, range: '1s to 24h' },
+];
 
 /** All findings of the rules for a document in plain data. */
 export function checkRules(document: Readonly<Record<string, unknown>>): Finding[] {
@@ -79,5 +86,77 @@ function checkNames(limits: readonly unknown[]): Finding[] {
     }
     const message = `is the name of spec.limits[${first}] too: give each limit its own name`;
     return [invalid(['spec', 'limits', position, 'name'], message)];
+  });
+}
+
+/** All findings for the raw selector at `path`. */
+function checkSelector(selector: unknown, path: Path): Finding[] {
+  return listOf(mapOf(selector).matchExpressions).flatMap((raw, position) =>
+    checkExpression(mapOf(raw), [...path, 'matchExpressions', position]),
+  );
+}
+
+function checkExpression(expression: Readonly<Record<string, unknown>>, path: Path): Finding[] {
+  const { operator, values } = expression;
+  const count = listOf(values).length;
+  if (operator === 'In' || operator === 'NotIn') {
+    if (values === undefined) return [invalid(path, `needs values with operator ${operator}: add them`)];
+    if (Array.isArray(values) && count === 0)
+      return [invalid([...path, 'values'], `must have a value with operator ${operator}`)];
+  }
+  if ((operator === 'Exists' || operator === 'DoesNotExist') && count > 0) {
+    const message = `goes only with operator In or NotIn: remove it, or write operator: ${operator === 'Exists' ? 'In' : 'NotIn'}`;
+    return [invalid([...path, 'values'], message)];
+  }
+  return [];
+}
+
+/** Findings for a `spec` as written. */
+function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
+  const stops = listOf(spec.stops);
+  if (stops.length > 0 && spec.mode === 'Shadow')
+    return [
+      invalid(['spec', 'stops'], 'would stop nothing in mode Shadow: move them to a policy in mode Enforce'),
+    ];
+  return stops.flatMap((stop, at) => (isMap(stop) ? checkStop(stop, ['spec', 'stops', at]) : []));
+}
+
+/** An API server prunes a misspelt field, and the remaining empty entry must not stop everything. */
+function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding[] {
+  const hasTarget = TARGET_PARTS.some((part) => stop[part] !== undefined);
+  const findings: Finding[] = [];
+  if (!hasTarget && stop.allCalls !== true)
+    findings.push(
+      invalid(path, 'names nothing to stop: give agent, user, session or tool, or allCalls: true'),
+    );
+  if (hasTarget && stop.allCalls !== undefined)
+    findings.push(invalid([...path, 'allCalls'], 'does not go with agent, user, session or tool: remove it'));
+  if (typeof stop.until === 'string' && parseTimestamp(stop.until) === undefined)
+    findings.push(invalid([...path, 'until'], 'must be a time with its zone, such as 2027-01-31T18:00:00Z'));
+  return findings;
+}
+
+/** Findings for a `spec` as written. */
+function checkTools(spec: Readonly<Record<string, unknown>>): Finding[] {
+  return [
+    ...['restrictedTools', 'restrictedActions', 'allowedTools'].flatMap((field) =>
+      checkRepeats(spec[field], ['spec', field]),
+    ),
+    ...listOf(spec.restrictedCalls).flatMap((rule, at) =>
+      checkRepeats(mapOf(rule).tools, ['spec', 'restrictedCalls', at, 'tools']),
+    ),
+    ...listOf(spec.requireApproval).flatMap((rule, at) =>
+      checkRepeats(mapOf(rule).tools, ['spec', 'requireApproval', at, 'tools']),
+    ),
+    ...listOf(spec.longRunning).flatMap((rule, at) => checkTaskTimes(rule, ['spec', 'longRunning', at])),
+  ];
+}
+
+function checkTaskTimes(rule: unknown, path: Path): Finding[] {
+  return TASK_TIMES.flatMap(({ field, leastMs, mostMs, range }) => {
+    const written = mapOf(rule)[field];
+    const ms = typeof written === 'string' ? parseDuration(written) : undefined;
+    const isOutside = ms !== undefined && (ms < leastMs || ms > mostMs);
+    return isOutside ? [invalid([...path, field], `must be from ${range}`)] : [];
   });
 }

@@ -1,13 +1,37 @@
 // Validates and compiles `when`: a CEL expression over the attributes of a call (docs/adr/0010).
 
-import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
+import {
+  type ASTNode,
+  TypeError as CelTypeError,
+  Environment,
+  ParseError,
+  type ParseResult,
+} from '@marcbachmann/cel-js';
 import type { Call } from '../../call/call.ts';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
-import { environment } from './environment.ts';
-import { childrenOf, countParts, MACROS } from './parts.ts';
+import { CelJson, compareJson, MAX_ELEMENTS } from './json.ts';
 
 /** The longest expression, in characters. */
 export const MAX_SOURCE_LENGTH = 1_024;
+
+const MACROS: readonly string[] = ['all', 'exists', 'exists_one', 'filter', 'map'];
+
+/** Upper bounds for a node of the syntax tree. */
+type Extent = {
+  /** The number of names, operators and calls. A macro counts as if it were expanded for each element. */
+  readonly parts: number;
+  /** The number of elements that a macro would iterate over in this node. */
+  readonly length: number;
+  /** The extent of the largest element. Absent for arguments, which may be nested to any depth. */
+  readonly element?: Extent | undefined;
+};
+
+type Names = ReadonlyMap<string, Extent>;
+
+const LITERAL: Extent = { parts: 0, length: 0 };
+const ATTRIBUTE: Extent = { parts: 1, length: 0 };
+const ARGUMENTS: Extent = { parts: 1, length: MAX_ELEMENTS };
+const CALL: Extent = { ...ARGUMENTS };
 
 /** The allowed functions. Others take unbounded time: `matches` would run a pattern over the caller's text. */
 const FUNCTIONS = ['has', 'size', 'int', 'double', 'startsWith', 'endsWith', 'contains', ...MACROS];
@@ -37,6 +61,15 @@ export type ReadWhen =
 
 /** The library's codes for what earlier versions allowed: has() of a field behind an index, and `c ? 1 : 1.5`. */
 const ONCE_VALID: readonly string[] = ['invalid_macro_argument', 'incompatible_ternary_branches'];
+
+const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
+  '+': (a, b) => a + b,
+  '-': (a, b) => a - b,
+  '*': (a, b) => a * b,
+  '/': (a, b) => a / b,
+};
+
+let shared: Environment | undefined;
 
 /** Checks an expression without ever evaluating it. Takes time linear in its source, at most MAX_SOURCE_LENGTH of it. */
 export function readWhen(source: string): ReadWhen {
@@ -225,4 +258,139 @@ function denyLeftOut(node: ASTNode): void {
   // The type of their elements is unknown. The library crashes on that instead of reporting it.
   if (op === 'map' || (op === 'list' && args.length === 0))
     throw new ParseError('an empty list or map has nothing in it: remove it', node);
+}
+
+// Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.
+
+/** The environment that declares `call` and its attributes. Created on first use: most policies have no expression. */
+function environment(): Environment {
+  shared ??= withCalculations(createEnvironment());
+  return shared;
+}
+
+function createEnvironment(): Environment {
+  return (
+    new Environment({
+      homogeneousAggregateLiterals: false,
+      limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
+    })
+      .registerType('Json', CelJson)
+      .registerFunction('size(Json): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.size(): int', ({ length }: CelJson) => BigInt(length))
+      .registerFunction('Json.startsWith(string): bool', ({ text }: CelJson, start: string) =>
+        text.startsWith(start),
+      )
+      .registerFunction('Json.endsWith(string): bool', ({ text }: CelJson, end: string) => text.endsWith(end))
+      .registerOperator('dyn in Json', (item: unknown, json: CelJson) => json.includes(item))
+      .registerOperator('Json == string', (json: CelJson, text: string) => json.equals(text))
+      .registerOperator('dyn<Json> in list<string>', (json: CelJson, texts: string[]) =>
+        texts.some((text) => json.equals(text)),
+      )
+      .registerOperator('Json == Json', compareJson)
+      .registerOperator('Json == list', compareJson)
+      // `dyn` also matches numbers of a known type. Without it, two overloads would fit an argument, which is an error.
+      .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
+        list.some((b) => Number(b) === a),
+      )
+      .registerOperator('dyn<int> in list<double>', (a: bigint, list: number[]) => list.includes(Number(a)))
+      .registerOperator('int == double', (a: bigint, b: number) => Number(a) === b)
+      .registerType('Call', {
+        ctor: CallAttributes,
+        fields: Object.fromEntries(Object.entries(ATTRIBUTES).map(([name, [type]]) => [name, type])),
+      })
+      .registerVariable('call', 'Call')
+  );
+}
+
+/** Numbers in JSON are decimals: without these, `call.args.n + 1` would be an error for every call. */
+function withCalculations(known: Environment): Environment {
+  for (const [operator, calculate] of Object.entries(CALCULATIONS)) {
+    known.registerOperator(`int ${operator} double: double`, (a: bigint, b: number) =>
+      calculate(Number(a), b),
+    );
+    known.registerOperator(`double ${operator} int: double`, (a: number, b: bigint) =>
+      calculate(a, Number(b)),
+    );
+  }
+  return known;
+}
+
+/** The parts of an expression that the library has parsed. Takes time linear in the expression. */
+function countParts(expression: ASTNode): number {
+  return extentOf(expression, new Map()).parts;
+}
+
+/** The nodes directly below a node. */
+function childrenOf(node: ASTNode): readonly ASTNode[] {
+  switch (node.op) {
+    case 'value':
+    case 'id':
+      return [];
+    case '!_':
+    case '-_':
+      return [node.args];
+    case '.':
+    case '.?':
+      return [node.args[0]];
+    case 'call':
+      return node.args[1];
+    case 'rcall':
+      return [node.args[1], ...node.args[2]];
+    case 'map':
+      return node.args.flat();
+    default:
+      return node.args;
+  }
+}
+
+function extentOf(node: ASTNode, names: Names): Extent {
+  if (node.op === 'value') return LITERAL;
+  if (node.op === 'id') return names.get(node.args) ?? CALL;
+  if (node.op === '.') return extentOfField(extentOf(node.args[0], names), node.args[1]);
+  if (node.op === 'rcall' && MACROS.includes(node.args[0])) return extentOfMacro(node, names);
+  const children = childrenOf(node).map((child) => extentOf(child, names));
+  const own = node.op === 'list' ? 0 : 1;
+  const parts = children.reduce((sum, child) => sum + child.parts, own);
+  const largest = largestOf(children);
+  switch (node.op) {
+    case 'list':
+      return { parts, length: children.length, element: largest };
+    case '+':
+      return { ...largest, parts, length: children.reduce((sum, child) => sum + child.length, 0) };
+    case '?:':
+      return { ...largest, parts };
+    case '[]':
+      return { ...(largest.element ?? largest), parts };
+    default:
+      return { parts, length: 0 };
+  }
+}
+
+function extentOfField(owner: Extent, field: string): Extent {
+  if (owner !== CALL) return { ...owner, parts: owner.parts + 1 };
+  return field === 'args' ? ARGUMENTS : ATTRIBUTE;
+}
+
+function extentOfMacro(node: ASTNode & { op: 'rcall' }, names: Names): Extent {
+  const [macro, receiver, [name, ...bodies]] = node.args;
+  const range = extentOf(receiver, names);
+  const element = { ...(range.element ?? range), parts: Math.max(1, range.element?.parts ?? 1) };
+  const inner = new Map([...names, [String(name?.args), element]]);
+  const body = bodies.map((each) => extentOf(each, inner));
+  const perElement = body.reduce((sum, { parts }) => sum + parts, 1);
+  return {
+    parts: range.parts + 1 + range.length * perElement,
+    length: range.length,
+    element: macro === 'map' ? largestOf(body) : element,
+  };
+}
+
+/** The maximum of these extents in every field. */
+function largestOf(extents: readonly Extent[]): Extent {
+  const isNested = extents.some(({ element }) => element !== undefined);
+  return {
+    parts: Math.max(0, ...extents.map(({ parts }) => parts)),
+    length: Math.max(0, ...extents.map(({ length }) => length)),
+    element: isNested ? largestOf(extents.map((extent) => extent.element ?? extent)) : undefined,
+  };
 }

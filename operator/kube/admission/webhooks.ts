@@ -1,13 +1,22 @@
 // Starts the admission webhooks, and keeps up the certificates by which the API server and sidecars trust the operator.
 
+import { mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
+import {
+  boundsIn,
+  type LimitRange,
+  type NamespaceBounds,
+  type ResourceQuota,
+} from '../../inject/namespace-bounds.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { repeat } from '../api/repeat.ts';
+import type { Resource } from '../api/resource.ts';
+import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Certificates } from '../certificates/certificates.ts';
 import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
 import type { OwnerReference } from '../certificates/owner-reference.ts';
@@ -20,7 +29,6 @@ import type { PodAccess } from '../pods/pod-access.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import type { Deletions } from '../policies/deletions.ts';
 import { AdmissionServer } from './admission-server.ts';
-import { BoundsWatch } from './bounds-watch.ts';
 import { PodAdmission } from './pod-admission.ts';
 import { PolicyAdmission } from './policy-admission.ts';
 import { admitUninstall } from './uninstall-admission.ts';
@@ -133,4 +141,30 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
   );
   lifecycle.onStop('trust bundles', stop, 0);
   return bundles;
+}
+
+/** Watches from construction until `close`. Without the RBAC permission it finds none, and logs a warning. */
+export class BoundsWatch {
+  readonly #ranges: ResourceWatcher<LimitRange>;
+  readonly #quotas: ResourceWatcher<ResourceQuota>;
+
+  constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
+    this.#ranges = new ResourceWatcher({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
+    this.#quotas = new ResourceWatcher({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
+  }
+
+  boundsOf(namespace: string): NamespaceBounds {
+    const limitRanges = [...this.#ranges.items.values()];
+    return boundsIn(namespace, { limitRanges, resourceQuotas: [...this.#quotas.items.values()] });
+  }
+
+  close(): void {
+    this.#ranges.stop();
+    this.#quotas.stop();
+  }
+}
+
+function keepSpec({ metadata, spec }: Resource): LimitRange & ResourceQuota {
+  const { name, namespace } = mapOf(metadata);
+  return { metadata: { name: String(name), namespace: String(namespace) }, spec: mapOf(spec) };
 }

@@ -1,15 +1,42 @@
 // Wires up the web page of an operator: access control and links.
 
+import { randomBytes } from 'node:crypto';
+import { listOf } from '../../../core/common/plain-value.ts';
+import type { NamespaceScope } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { PrivateRoutes } from '../../../runtime/health-server.ts';
 import type { Log } from '../../../runtime/log.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { Problem } from '../../../runtime/problem.ts';
 import type { ReplicaPage } from '../../page/replica-page.ts';
+import { parseJsonMap } from '../../store/json-map.ts';
 import { ClusterAccess } from './cluster-access.ts';
-import { linkRoutes } from './link-routes.ts';
+import { readClusterUser } from './cluster-user.ts';
+import {
+  LINKS_PATH,
+  type Link,
+  type LinkReply,
+  MAX_HOLDER_LENGTH,
+  MAX_LINK_MS,
+  REVOKE_PATH,
+} from './link-request.ts';
 import type { ClusterPageSettings } from './page-settings.ts';
-import { Passes, type PassesOptions } from './passes.ts';
+import { type Pass, Passes, type PassesOptions } from './passes.ts';
 import { TokenUsers } from './token-users.ts';
 import { UserRights, type UserRightsOptions } from './user-rights.ts';
 
 export type ClusterPageParts = PassesOptions & UserRightsOptions & { readonly log: Log };
+
+type LinkParts = {
+  readonly passes: Passes;
+  readonly rights: UserRights;
+  readonly url: URL | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+  namespaces(): readonly string[];
+};
+
+type LinkPass = Extract<Pass, { kind: 'link' }>;
 
 /** Undefined if the settings give the page no address. */
 export function createClusterPage(
@@ -20,4 +47,76 @@ export function createClusterPage(
   const shared = { ...parts, url, passes: new Passes(parts), rights: new UserRights(parts) };
   const access = new ClusterAccess({ ...shared, users: new TokenUsers(parts.client, parts.clock) });
   return { address, access, routes: linkRoutes(shared) };
+}
+
+/**
+ * The routes that create and revoke links to the page. They need a port-forward to the operator's pod, which already
+ * allows stopping every agent.
+ */
+function linkRoutes(parts: LinkParts): PrivateRoutes {
+  return {
+    actions: {
+      [LINKS_PATH]: (query) => makeLink(query.get('request') ?? '', parts).catch(toDenied),
+      [REVOKE_PATH]: async (query) => {
+        await parts.passes.revokeAll();
+        parts.log.info('all links and sign-ins of the page were revoked', { name: query.get('by') ?? '' });
+        return {};
+      },
+    },
+  };
+}
+
+function toDenied(error: unknown): LinkReply {
+  if (error instanceof Problem) return { kind: 'denied', detail: error.message };
+  throw error;
+}
+
+async function makeLink(request: string, parts: LinkParts): Promise<Link> {
+  const pass = toPass(request, parts.clock.wallMs());
+  const { name, maker, scope, untilMs } = pass;
+  const { reads, acts } = await parts.rights.of(maker, scope);
+  demand(reads, 'list', pass);
+  if (scope.mayAct) demand(acts, 'update', pass);
+  const unknown = scope.namespaces?.find((each) => !parts.namespaces().includes(each));
+  if (unknown !== undefined) throw new Problem('NOT_FOUND', `there is no namespace "${unknown}"`);
+  const token = await parts.passes.seal(pass);
+  const value = JSON.stringify({ until: new Date(untilMs), ...scope });
+  parts.log.info('a link to the page was made', { name, value });
+  return { kind: 'made', token, name, untilMs, url: parts.url?.href ?? null };
+}
+
+function toPass(request: string, wallMs: number): LinkPass {
+  const { namespaces, mayAct, lastsMs, holder, ...rest } = parseJsonMap(request);
+  const maker = readClusterUser(rest.maker);
+  if (maker === undefined) throw new Problem('INVALID', 'the request does not say who makes the link');
+  if (typeof lastsMs !== 'number' || lastsMs <= 0 || lastsMs > MAX_LINK_MS)
+    throw new Problem('INVALID', 'a link lasts 7 days at most');
+  const who = typeof holder === 'string' ? toPrintable(holder, MAX_HOLDER_LENGTH) : '';
+  const link = `link ${randomBytes(3).toString('hex')} of ${maker.username}`;
+  const scope = {
+    namespaces: namespaces === undefined ? undefined : listOf(namespaces).map(String),
+    mayAct: mayAct === true,
+  };
+  return {
+    kind: 'link',
+    name: who === '' ? link : `${who} (${link})`,
+    maker,
+    scope,
+    untilMs: wallMs + lastsMs,
+  };
+}
+
+/**
+ * Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link. If it names none, any one
+ * will do.
+ */
+function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass): void {
+  if (reach === 'all') return;
+  const lacking = scope.namespaces?.find((each) => !reach.has(each));
+  if (lacking === undefined && reach.size > 0) return;
+  const where = lacking === undefined ? 'any namespace' : `the namespace "${lacking}"`;
+  throw new Problem(
+    'FORBIDDEN',
+    `${maker.username} may not ${verb} ratelimitpolicies in ${where}, and a link has no more rights than its maker`,
+  );
 }

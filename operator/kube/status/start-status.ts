@@ -1,7 +1,16 @@
 // The last step of policy-flow.ts on a cluster: writes the status of each policy resource.
 
+import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import { ClusterViewer, type ClusterViewerOptions } from './cluster-view.ts';
+import type { RegistryState } from '../../registry/registry.ts';
+import type { ReplicaState } from '../../replica-state.ts';
+import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
+import type { Reading, Store } from '../../store/store.ts';
+import { byNamespace } from '../pods/agent-pod.ts';
+import { newestTraffic } from '../pods/calls-past.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import type { ClusterView, RunningPod } from './policy-status.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
 const CLOSE_GRACE_MS = 5_000;
@@ -15,4 +24,133 @@ export function startStatus(
   lifecycle.onStop('cluster view', () => viewer.close(), 0);
   const writer = new StatusWriter({ ...options, view: () => viewer.view });
   lifecycle.onStop('status writer', () => writer.close(), CLOSE_GRACE_MS);
+}
+
+type ClusterViewerOptions = {
+  readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
+  readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
+  readonly store: Pick<Store, 'watch'>;
+  state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
+};
+
+/** Watches the sidecar register from construction until `close`. */
+export class ClusterViewer {
+  readonly #options: ClusterViewerOptions;
+  readonly #revisions = new RevisionLog();
+  readonly #ownerless = new OwnerlessShards();
+  readonly #stop: () => void;
+  #register: Reading | undefined;
+  #last: { readonly version: string; readonly view: ClusterView } | undefined;
+
+  constructor(options: ClusterViewerOptions) {
+    this.#options = options;
+    this.#stop = watchRegister(options.store, (register) => {
+      this.#register = register;
+    });
+  }
+
+  /**
+   * The same object while nothing has changed. Undefined if this replica is not the publisher, or is not synced yet.
+   */
+  get view(): ClusterView | undefined {
+    const { policies, watch, state } = this.#options;
+    const { isPublisher, registry, ...ownerships } = state();
+    const ownerless = this.#ownerless.find(ownerships);
+    const isKnown = policies.isSynced && watch.isSynced;
+    if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
+    this.#revisions.take(registry);
+    const version = [
+      policies.version,
+      watch.version,
+      this.#register.revision,
+      this.#revisions.newest,
+      ...ownerless,
+    ].join();
+    if (this.#last?.version !== version)
+      this.#last = { version, view: this.#build(this.#register, ownerless) };
+    return this.#last.view;
+  }
+
+  close(): void {
+    this.#stop();
+  }
+
+  #build(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
+    const { policies, watch } = this.#options;
+    const enforced = new Map<string, number>();
+    const sidecars = toSidecars(register);
+    const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
+    // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
+    // A sidecar with a problem has received its revision, but does not enforce all of it.
+    for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
+      enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
+    const pods = [...watch.pods]
+      .filter(([, { isRunning }]) => isRunning)
+      .map(
+        ([name, pod]): RunningPod => ({
+          ...pod,
+          enforced: enforced.get(name) ?? 0,
+          past: traffic.get(pod.uid)?.past,
+        }),
+      );
+    return {
+      policies: policies.resources,
+      pods: byNamespace(pods),
+      namespaceLabels: watch.namespaceLabels,
+      ownerless,
+      revisionOf: (text) => this.#revisions.of(text),
+    };
+  }
+}
+
+/** The fields of the replica's state that this file reads. */
+export type Ownerships = Pick<ReplicaState, 'nowMs' | 'isMember' | 'cluster' | 'shards'>;
+
+/** Longer than a handover, so that a rollout of the control plane does not change the status. */
+export const OWNERLESS_AFTER_MS = 10_000;
+
+/** Tracks shards without an owner, as one replica sees them. Without etcd, every shard counts as ownerless. */
+export class OwnerlessShards {
+  /** When each shard was first seen without an owner. */
+  readonly #sinceMs = new Map<number, number>();
+
+  /** The shards that had no owner at any call within the last OWNERLESS_AFTER_MS. Call it about every second. */
+  find({ nowMs, isMember, cluster, shards }: Ownerships): ReadonlySet<number> {
+    const found = new Set<number>();
+    for (let shard = 0; shard < SHARDS; shard++) {
+      const isOwned = isMember && cluster?.holders.has(shard) === true;
+      if (isOwned && (shards.get(shard) ?? 'serving') === 'serving') {
+        this.#sinceMs.delete(shard);
+        continue;
+      }
+      const sinceMs = this.#sinceMs.get(shard) ?? nowMs;
+      this.#sinceMs.set(shard, sinceMs);
+      if (nowMs - sinceMs >= OWNERLESS_AFTER_MS) found.add(shard);
+    }
+    return found;
+  }
+}
+
+/** Tracks the revision since which each policy text has been active. */
+export class RevisionLog {
+  #since: ReadonlyMap<string, number> = new Map();
+  #newest = 0;
+
+  /** The newest revision seen. */
+  get newest(): number {
+    return this.#newest;
+  }
+
+  /** Records the active policies. Those of the first call count as active since that revision. */
+  take(registry: RegistryState): void {
+    if (registry.kind !== 'current' || registry.policies.revision === this.#newest) return;
+    const { revision, documents } = registry.policies;
+    this.#since = new Map(documents.map((text) => [text, this.#since.get(text) ?? revision]));
+    this.#newest = revision;
+  }
+
+  /** The revision since which this text has been active without a break; undefined if it is not active. */
+  of(text: string): number | undefined {
+    return this.#since.get(text);
+  }
 }

@@ -3,7 +3,6 @@
 import type { Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { type Problem, toProblem } from '../../../runtime/problem.ts';
-import { backoffMs } from './backoff.ts';
 import type { StreamAccess } from './control-access.ts';
 import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream.ts';
 
@@ -46,6 +45,11 @@ const STEADY_MS = 10_000;
 
 /** A replica of another registry is retried with the longest backoff. */
 const FOREIGN_FAILURES = 10;
+
+const FIRST_MS = 1_000;
+
+/** The longest backoff. It is shorter for a replica that was connected before, so that its sidecars return soon. */
+const LONGEST_MS = { known: 5_000, unknown: 15_000 };
 
 /** Tries to keep one stream open. */
 export class ReplicaLink {
@@ -149,4 +153,15 @@ export class ReplicaLink {
     this.#wait(backoffMs(this.#failures, Math.random(), this.#isKnown ? 'known' : 'unknown'), false);
     this.#context.changed(this, problem);
   }
+}
+
+/**
+ * The milliseconds before the next attempt after `failures` in a row. `chance` is random in [0, 1), so that thousands
+ * of sidecars do not reconnect together. The first waits are uniform up to a growing bound ("full jitter", Brooker
+ * 2015). After that the sidecars are spread out, and a fixed interval keeps them so.
+ */
+export function backoffMs(failures: number, chance: number, replica: keyof typeof LONGEST_MS): number {
+  const boundMs = FIRST_MS * 2 ** (failures - 1);
+  const longestMs = LONGEST_MS[replica];
+  return boundMs < longestMs ? Math.floor(chance * boundMs) : longestMs;
 }

@@ -9,7 +9,10 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { costMicros } from '../../../core/price/bill.ts';
-import type { RateLimitRequest } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import type {
+  RateLimitDescriptor,
+  RateLimitRequest,
+} from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { CallKind, type Call as CallMessage, CallSchema } from '../../../proto/gen/flyball/v1/call_pb.ts';
 import type { CallSettlement } from '../../call/allowed-call.ts';
 import type { CallRequest } from '../../call/call-request.ts';
@@ -17,7 +20,6 @@ import { identityInvalid, malformed } from '../../call/denials.ts';
 import { readCall } from '../call-request.ts';
 import { FieldProblems } from '../field-problems.ts';
 import type { GrpcContext } from '../grpc-context.ts';
-import { type DescribedCall, type Hits, readDescriptors } from './descriptors.ts';
 
 const NO_REPORT =
   'The proxy has not promised to report tokens: add a descriptor with the unit total_tokens and 0 hits, and report them when the call ends.';
@@ -35,6 +37,28 @@ export type EnvoyCall = {
 };
 
 type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
+
+const NAME_KEYS = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+
+/** The values of the entry `unit`, which says what the hits of its descriptor count. */
+const HIT_UNITS = [
+  'requests',
+  'input_tokens',
+  'cache_read_tokens',
+  'cache_write_tokens',
+  'output_tokens',
+  'total_tokens',
+  'cost_micros',
+  'compute_ms',
+] as const;
+
+/** The hits by unit. A unit that no descriptor has is absent. */
+type Hits = Partial<Record<(typeof HIT_UNITS)[number], number>>;
+
+type DescribedCall = {
+  readonly names: Partial<Record<(typeof NAME_KEYS)[number], string>>;
+  readonly hits: Hits;
+};
 
 /** Never throws. `request` is undefined if its bytes could not be decoded. */
 export function readEnvoyCall(
@@ -131,4 +155,38 @@ function withRequests(one: CallCost, requests: number): CallCost {
       cost[block + unit] = (one[block + unit] ?? 0) * requests;
   }
   return cost;
+}
+
+// Reads Envoy's descriptors. Together they describe one call: their entries name it, and their hits are its amounts.
+
+/**
+ * Entries with other keys are ignored. Of several descriptors with one unit the largest counts, because a proxy sends
+ * the same hits with each of them. What is wrong is added to `problems`.
+ */
+function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
+  const described: DescribedCall = { names: {}, hits: {} };
+  if (request.descriptors.length === 0) problems.add('descriptors', 'is empty; send at least one');
+  for (const descriptor of request.descriptors) {
+    addNames(described.names, descriptor, problems);
+    const given = descriptor.entries.find(({ key }) => key === 'unit')?.value ?? 'requests';
+    const unit = HIT_UNITS.find((each) => each === given);
+    const amount = problems.amount('hits_addend', hitsOf(descriptor, request)) ?? 0;
+    if (unit === undefined) problems.add('unit', `is unknown; send one of ${HIT_UNITS.join(', ')}`);
+    else described.hits[unit] = Math.max(described.hits[unit] ?? 0, amount);
+  }
+  return described;
+}
+
+function addNames(names: DescribedCall['names'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
+  for (const { key, value } of entries) {
+    const name = NAME_KEYS.find((each) => each === key);
+    if (name === undefined || value === '') continue;
+    if ((names[name] ?? value) !== value) problems.add(name, 'has two values; a request describes one call');
+    names[name] = value;
+  }
+}
+
+/** A refund counts as 0: nothing shows that its hits were ever charged. */
+function hitsOf({ hitsAddend, isNegativeHits }: RateLimitDescriptor, request: RateLimitRequest): bigint {
+  return isNegativeHits ? 0n : (hitsAddend ?? BigInt(Math.max(1, request.hitsAddend)));
 }

@@ -1,15 +1,24 @@
 // Envoy's rate limit service (docs/envoy.md). Envoy never says when a call ends, so each call is settled at once.
 
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { durationFromMs } from '@bufbuild/protobuf/wkt';
 import type { ServerUnaryCall } from '@grpc/grpc-js';
+import { windowSecondsOf } from '../../../core/bucket/bucket-shape.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { NO_COST } from '../../../core/call/cost.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { countedViolations, limitName } from '../../../core/denial/violation.ts';
 import { RecentTable } from '../../../core/runaway/recent-table.ts';
-import type {
-  RateLimitRequestSchema,
-  RateLimitResponse,
-  RateLimitService,
+import type { Standing } from '../../../core/view/standing.ts';
+import {
+  RateLimitResponse_Code as Code,
+  type RateLimitRequestSchema,
+  type RateLimitResponse,
+  type RateLimitResponse_DescriptorStatusSchema,
+  RateLimitResponseSchema,
+  type RateLimitService,
+  RateLimitResponse_RateLimit_Unit as TimeUnit,
 } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import type { Handlers, Received } from '../../../wire/service-definition.ts';
 import { Admission } from '../../call/admission.ts';
@@ -19,14 +28,34 @@ import { holdBoundMs } from '../../call/deadline.ts';
 import { stopping } from '../../call/denials.ts';
 import type { CallerConnection } from '../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
+import { appendLimitHeaders } from '../../http-proxy/limit-headers.ts';
 import { http } from '../../protocol/http/protocol.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
 import { unreadCall } from '../call-request.ts';
 import type { LimitsContext } from '../limits-service.ts';
 import { repeatableOf } from '../reserve-call.ts';
 import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
-import { toAllowedResponse, toDeniedResponse } from './envoy-response.ts';
 
 type Rpc = ServerUnaryCall<Received<typeof RateLimitRequestSchema>, RateLimitResponse>;
+
+type Status = MessageInitShape<typeof RateLimitResponse_DescriptorStatusSchema>;
+
+type ShownLimit = {
+  readonly name: string;
+  readonly quota: number;
+  readonly windowSeconds: number | undefined;
+  readonly remaining: number;
+  readonly resetMs: number;
+};
+
+const TIME_UNITS: ReadonlyMap<number | undefined, TimeUnit> = new Map([
+  [1, TimeUnit.SECOND],
+  [60, TimeUnit.MINUTE],
+  [3_600, TimeUnit.HOUR],
+  [86_400, TimeUnit.DAY],
+]);
+
+const MAX_UINT32 = 2 ** 32 - 1;
 
 /** Creates the handler of ShouldRateLimit. */
 export function createRateLimitService(context: LimitsContext): Handlers<typeof RateLimitService> {
@@ -176,4 +205,70 @@ class RateLimitRpc {
   get #descriptors(): number {
     return this.#rpc.request.message?.descriptors.length ?? 0;
   }
+}
+
+// The answers to Envoy. It adds their headers to its response, and sends the body of a denial with its own status.
+
+/** The status of each descriptor shows the tightest enforced limit of the call. */
+function toAllowedResponse(
+  descriptors: number,
+  standings: readonly Standing[],
+  decisionId?: string,
+): RateLimitResponse {
+  const fields = decisionId === undefined ? [] : ['flyball-decision', decisionId];
+  appendLimitHeaders(fields, standings);
+  const [tightest] = standings
+    .filter(({ rule }) => !rule.shadow && rule.unit !== 'Concurrency')
+    .sort((a, b) => b.usedPercent - a.usedPercent);
+  const status = toStatus(Code.OK, tightest && toShownLimit(tightest));
+  return create(RateLimitResponseSchema, {
+    overallCode: Code.OK,
+    statuses: new Array<Status>(descriptors).fill(status),
+    responseHeadersToAdd: fields.flatMap((key, at) =>
+      at % 2 === 0 ? { key, value: fields[at + 1] ?? '' } : [],
+    ),
+  });
+}
+
+/** Every denial is OVER_LIMIT. Envoy takes a gRPC error for a broken service, and by default lets the call pass. */
+function toDeniedResponse(
+  descriptors: number,
+  denial: Denial,
+  { headers, body }: HttpResponse,
+): RateLimitResponse {
+  const [binding] = countedViolations(denial);
+  const status = toStatus(
+    Code.OVER_LIMIT,
+    binding && { ...binding, name: limitName(binding.policy.name, binding.limit), resetMs: denial.waitMs },
+  );
+  return create(RateLimitResponseSchema, {
+    overallCode: Code.OVER_LIMIT,
+    statuses: new Array<Status>(descriptors).fill(status),
+    responseHeadersToAdd: headers.map(([key, value]) => ({ key, value })),
+    rawBody: Buffer.from(body),
+  });
+}
+
+function toShownLimit({ rule, remaining, resetMs }: Standing): ShownLimit {
+  const name = limitName(rule.policy, rule.limit);
+  return { name, quota: rule.quota, windowSeconds: windowSecondsOf(rule.shape), remaining, resetMs };
+}
+
+function toStatus(code: Code, limit: ShownLimit | undefined): Status {
+  if (limit === undefined) return { code };
+  const { name, quota, windowSeconds, remaining, resetMs } = limit;
+  const unit = TIME_UNITS.get(windowSeconds) ?? TimeUnit.UNKNOWN;
+  return {
+    code,
+    currentLimit: { name, requestsPerUnit: toUint32(quota), unit },
+    limitRemaining: toUint32(remaining),
+    // Envoy drops fractions of a second, and a client that waits less is denied again.
+    ...(Number.isFinite(resetMs) && {
+      durationUntilReset: durationFromMs(Math.ceil(resetMs / 1_000) * 1_000),
+    }),
+  };
+}
+
+function toUint32(amount: number): number {
+  return Math.min(MAX_UINT32, Math.max(0, Math.floor(amount)));
 }

@@ -1,7 +1,25 @@
 // The `Protocol` for any other HTTP service.
 
-import type { Protocol } from '../protocol.ts';
+import type { Protocol, Route } from '../protocol.ts';
 import { toDenialResponse } from './denial-response.ts';
-import { route } from './route.ts';
+import { toolNamesOf } from './tool-names.ts';
+
+/** The endings of model API paths, on any server and however leniently it matches them. */
+const MODEL_CALL =
+  /\/(?:chat\/completions|completions|messages|responses(?:\/compact)?|embeddings|images\/(?:generations|edits)|audio\/[a-z]+)\/*$/i;
 
 export const http: Protocol = { route, toDenialResponse };
+
+// Routes requests to any other HTTP service. Every call is a tool call, and costs no tokens unless it looks like a
+// model call.
+
+/**
+ * A call to a tool server costs no tokens or dollars, unless its path ends like a model call. Otherwise a provider
+ * configured under another name would bypass token and dollar limits.
+ */
+function route(method: string, path: string): Route {
+  const tools = toolNamesOf(path);
+  if (tools === undefined)
+    return { kind: 'invalid', problem: 'The path has too many segments or a broken escape.' };
+  return { kind: 'unparsed', paid: method === 'POST' && MODEL_CALL.test(path), tools };
+}

@@ -1,11 +1,30 @@
 // The `Protocol` of Ollama: its own API below `/api`, and those of OpenAI and Anthropic below `/v1`.
 
+import { changeFacts } from '../changed-endpoint.ts';
 import { COMPATIBLE_ERRORS } from '../compatible/protocol.ts';
-import type { Protocol } from '../protocol.ts';
+import { createRoute } from '../compatible/route.ts';
+import { chat as openaiChat } from '../openai/chat/endpoint.ts';
+import type { Protocol, Route } from '../protocol.ts';
 import { toDenialResponse } from './denial-response.ts';
-import { route } from './route.ts';
+import { chat, embed, generate } from './native/endpoint.ts';
 
 const NATIVE = '/api/';
+
+/** Ollama echoes no prompt, and always reads 0 as no cap. */
+const completions = changeFacts(openaiChat, (facts) => ({
+  ...facts,
+  calls: facts.calls.map((call) => ({ ...call, maxOutputTokens: call.maxOutputTokens || undefined })),
+}));
+
+const METERED: ReadonlyMap<string, Route> = new Map([
+  ['/completions', { kind: 'metered', endpoint: completions }],
+  ['/api/chat', { kind: 'metered', endpoint: chat }],
+  ['/api/generate', { kind: 'metered', endpoint: generate }],
+  ['/api/embed', { kind: 'metered', endpoint: embed }],
+  ['/api/embeddings', { kind: 'metered', endpoint: embed }],
+]);
+
+const compatibleRoute = createRoute({});
 
 export const ollama: Protocol = {
   route,
@@ -16,3 +35,8 @@ export const ollama: Protocol = {
   toErrorEvent: (body, path) =>
     path.startsWith(NATIVE) ? `${body}\n` : COMPATIBLE_ERRORS.toErrorEvent(body, path),
 };
+
+/** Maps the paths of Ollama to routes. */
+function route(method: string, path: string): Route | undefined {
+  return (method === 'POST' ? METERED.get(path) : undefined) ?? compatibleRoute(method, path);
+}

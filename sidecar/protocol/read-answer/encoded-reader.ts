@@ -1,9 +1,15 @@
 // Reads the usage from a copy of a compressed answer. The client gets the original bytes.
 
+import { finished, type Transform } from 'node:stream';
 import type { Usage } from '../../../core/call/usage.ts';
-import { type Coding, createAnswerDecoder, decodeAnswer, toCoding } from '../content-encoding.ts';
+import {
+  type Coding,
+  createAnswerDecoder,
+  decodeAnswer,
+  maxAnswerBytes,
+  toCoding,
+} from '../content-encoding.ts';
 import type { AnswerEnd, AnswerHead, JobState, UsageReader } from '../protocol.ts';
-import { AnswerDecoder } from './answer-decoder.ts';
 import { ChunkSpan } from './chunk-span.ts';
 
 /** An encoded answer up to this size is buffered, and decoded in one step at its end. Most answers are far smaller. */
@@ -111,4 +117,68 @@ export function readerFor(
 ): UsageReader {
   const coding = toCoding(contentEncoding);
   return coding === 'identity' ? decoded : new EncodedReader(coding, decoded, hasText);
+}
+
+/** With more encoded bytes queued than this, the decoder applies backpressure. */
+const MAX_WAITING_BYTES = 1_048_576;
+
+/** Decodes one answer. Invalid data, or growth beyond `maxAnswerBytes`, ends decoding early. */
+class AnswerDecoder {
+  /** Decoding ended early. */
+  isBroken = false;
+  private readonly stream: Transform;
+  private encodedBytes = 0;
+  private decodedBytes = 0;
+  private waitingBytes = 0;
+  private isOver = false;
+  private isEnding = false;
+  private waiting: (() => void)[] = [];
+
+  /** `read` receives the decoded bytes in order. */
+  constructor(stream: Transform, read: (decoded: Buffer) => void) {
+    this.stream = stream;
+    stream.on('data', (decoded: Buffer) => {
+      this.decodedBytes += decoded.length;
+      if (this.decodedBytes > maxAnswerBytes(this.encodedBytes)) stream.destroy();
+      else read(decoded);
+    });
+    finished(stream, (error) => {
+      this.isBroken = error !== undefined && error !== null;
+      this.isOver = true;
+      this.wake();
+    });
+  }
+
+  /** True if the queued bytes should be decoded before more are written. */
+  get isBehind(): boolean {
+    return this.waitingBytes > MAX_WAITING_BYTES && !this.isOver;
+  }
+
+  /** Copies the bytes, so the caller keeps its buffer. */
+  write(bytes: Buffer): void {
+    if (this.stream.destroyed) return;
+    this.encodedBytes += bytes.length;
+    this.waitingBytes += bytes.length;
+    this.stream.write(Buffer.from(bytes), () => {
+      this.waitingBytes -= bytes.length;
+      if (this.waitingBytes === 0 && !this.isEnding) this.wake();
+    });
+  }
+
+  end(): void {
+    this.isEnding = true;
+    this.stream.end();
+  }
+
+  /** Calls `done` once, when all written bytes are decoded. After `end`, waits until all output has been read. */
+  whenRead(done: () => void): void {
+    if (this.isOver || (this.waitingBytes === 0 && !this.isEnding)) done();
+    else this.waiting.push(done);
+  }
+
+  private wake(): void {
+    const { waiting } = this;
+    this.waiting = [];
+    for (const done of waiting) done();
+  }
 }

@@ -1,20 +1,20 @@
 // Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
 // after the other, as they do at the provider.
 
+import { CODEX } from '../../../wire/clients.ts';
 import { malformed } from '../../call/denials.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
 import { changeFacts } from '../../protocol/changed-endpoint.ts';
 import type { Endpoint, HttpResponse } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
-import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { Message } from '../server-frames.ts';
 import { CLOSE } from '../socket-peer.ts';
 import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
 import { LaneCall } from './lane-call.ts';
-import { isCostlyWarmUp, WARM_UP_SKIPPED } from './warm-up.ts';
 
 const MAX_LANES = 64;
 
@@ -31,6 +31,17 @@ const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.i
 const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
 type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
+
+/** The answer to a warm-up that is not sent. Codex shows nothing, and sends its real call on a new socket. */
+const WARM_UP_SKIPPED = JSON.stringify({
+  type: 'error',
+  status: 400,
+  error: {
+    type: 'invalid_request_error',
+    code: 'warm_up_skipped',
+    message: 'Flyball has skipped the warm-up.',
+  },
+});
 
 export class ResponsesSession implements Session {
   readonly #socket: ProxiedSocket;
@@ -171,4 +182,23 @@ function withLane(event: Buffer, lane: string): Buffer {
 
 function laneOf(event: Buffer): string {
   return EventFields.of(event)?.text('stream_id') ?? '';
+}
+
+// Codex opens each socket with a warm-up, a `response.create` that generates nothing. It works as well without one.
+
+/** Whether this is a warm-up of Codex that would take a request, or a place in a queue, from the next call. */
+function isCostlyWarmUp(
+  { context, caller }: Pick<Handshake, 'context' | 'caller'>,
+  endpoint: Endpoint,
+  event: EventFields,
+): boolean {
+  const isWarmUp = event.value('generate').toString('latin1', 0, 8) === 'false';
+  if (!isWarmUp || !CODEX.userAgent.test(caller.headers.single.get(CLIENT_HEADER) ?? '')) return false;
+  const parsed = endpoint.parseRequest(event.bytes);
+  const [call] = parsed.kind === 'parsed' ? parsed.facts.calls : [];
+  if (parsed.kind === 'invalid' || call === undefined) return false;
+  const { request } = caller.meter(call, { facts: parsed.facts });
+  const preview = context.admissions.preview(request);
+  if (preview.kind !== 'allow') return true;
+  return (preview.chain.whole ?? preview.chain).rules.some(({ unit }) => unit === 'Requests');
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { planUpgrade } from '../../../cli/kube/upgrade-plan.ts';
+import { planUpgrade } from '../../../cli/kube/upgrade.ts';
 import { agentPod } from '../doctor/healthy-cluster.ts';
 
 const at = (version: string): string => `registry.example:5000/flyball:${version}`;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ApiKeys } from '../../../core/adaptive/api-keys.ts';
+import { ApiKeys } from '../../../core/adaptive/target-watch.ts';
 
 /** A key, and when it was answered. */
 type Answer = readonly [key: number, atMs: number];

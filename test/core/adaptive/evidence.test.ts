@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Evidence } from '../../../core/adaptive/evidence.ts';
+import { Evidence } from '../../../core/adaptive/target-health.ts';
 
 /** After how many calls it is certain, where `calls` repeats and x is a bad one; undefined if not after 1,000. */
 function certainAfter(

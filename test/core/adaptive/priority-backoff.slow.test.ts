@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PriorityBackoff } from '../../../core/adaptive/priority-backoff.ts';
+import { PriorityBackoff } from '../../../core/adaptive/target-watch.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { runClasses } from './classes.ts';
 import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.ts';

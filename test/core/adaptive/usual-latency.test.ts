@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { UsualLatency } from '../../../core/adaptive/usual-latency.ts';
+import { UsualLatency } from '../../../core/adaptive/target-health.ts';
 
 const UNKNOWN = Number.POSITIVE_INFINITY;
 

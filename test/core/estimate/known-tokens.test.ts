@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { Estimator } from '../../../core/estimate/estimator.ts';
 import {
+  Estimator,
   leastInputTokens,
   mostBytesPerToken,
   ordinaryInputTokens,
-} from '../../../core/estimate/known-tokens.ts';
+} from '../../../core/estimate/estimator.ts';
 import { modelFamily } from '../../../core/estimate/model-family.ts';
 import { CORPUS, MODEL_OF, toCall, tokensOf, toUsage } from './recorded-corpus.ts';
 

@@ -1,9 +1,9 @@
 // Who gets how much of a shared rate that is full.
 
 import { describe, expect, it } from 'vitest';
-import { CappedPriority } from '../../../core/lease/owner/capped-priority.ts';
 import { Parties } from '../../../core/lease/owner/parties.ts';
 import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
+import { CappedPriority } from '../../../core/lease/owner/shard-owner.ts';
 import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { createCall } from '../sample-rules.ts';

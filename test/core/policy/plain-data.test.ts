@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { parsePolicy } from '../../../core/policy/parse.ts';
-import { copyPlainData, MAX_DEPTH, MAX_VALUES, type PlainCopy } from '../../../core/policy/plain-data.ts';
+import {
+  copyPlainData,
+  MAX_DEPTH,
+  MAX_VALUES,
+  type PlainCopy,
+  parsePolicy,
+} from '../../../core/policy/parse.ts';
 import { problemsOf, withRate, withSpec } from './policies.ts';
 
 const problemsIn = (document: unknown) => problemsOf(parsePolicy(document));

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
-import { WindowSums, type WindowUse } from '../../../core/suggest/window-sums.ts';
+import { WindowSums, type WindowUse } from '../../../core/suggest/use-profile.ts';
 import { amounts } from '../sample-rules.ts';
 
 type Shown = readonly [key: string, requests: number, atOnce: number];

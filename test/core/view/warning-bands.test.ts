@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WarningBands } from '../../../core/view/warning-bands.ts';
+import { WarningBands } from '../../../core/view/standing.ts';
 
 describe('WarningBands', () => {
   it.each([

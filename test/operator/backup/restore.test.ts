@@ -5,8 +5,8 @@ import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
 import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
+import { UsageIntake } from '../../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
-import { UsageIntake } from '../../../operator/history/usage-intake.ts';
 import {
   CLAIMS,
   CLUSTER_PREFIX,

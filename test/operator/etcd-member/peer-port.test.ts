@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { answerAsEmpty, readPeerMembers } from '../../../operator/etcd-member/peer-port.ts';
+import { answerAsEmpty, readPeerMembers } from '../../../operator/etcd-member/prepare-member.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../store/etcd.ts';

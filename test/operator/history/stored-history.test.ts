@@ -4,6 +4,7 @@ import { DAY_MS } from '../../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
 import { JOURNAL_SLOTS, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';
 import { foldJournal, ROOMS } from '../../../operator/history/journal-fold.ts';
+import { MAX_OF_NAMESPACE, UsageIntake } from '../../../operator/history/replica-history.ts';
 import {
   MAX_MARKS,
   type Marks,
@@ -12,7 +13,6 @@ import {
   toKeptMarks,
 } from '../../../operator/history/report-marks.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
-import { MAX_OF_NAMESPACE, UsageIntake } from '../../../operator/history/usage-intake.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { agentNameOf } from '../../../operator/inject/agent-name.ts';
+import { agentNameOf } from '../../../operator/inject/injection.ts';
 import type { Pod } from '../../../operator/inject/pod.ts';
 
 type Metadata = NonNullable<Pod['metadata']>;

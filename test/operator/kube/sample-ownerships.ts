@@ -1,6 +1,6 @@
 // Who owns which shard, as a replica sees it.
 
-import type { Ownerships } from '../../../operator/kube/status/ownerless-shards.ts';
+import type { Ownerships } from '../../../operator/kube/status/start-status.ts';
 import { CLAIMS } from '../../../operator/membership/cluster-layout.ts';
 
 /** Another replica owns all shards but these. */

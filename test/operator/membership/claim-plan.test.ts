@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
-import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/membership/claim-plan.ts';
 import { CLAIMS, type ReplicaClaim } from '../../../operator/membership/cluster-layout.ts';
+import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/membership/membership.ts';
 
 const NOW_MS = 100_000;
 const LONG_AGO = 0;

@@ -8,8 +8,7 @@ import {
   type ReplicaClaim,
 } from '../../../operator/membership/cluster-layout.ts';
 import { Membership } from '../../../operator/membership/membership.ts';
-import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { until } from '../../sidecar/until.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type PublishView, planPublishing } from '../../../operator/registry/publish-plan.ts';
+import { type PublishView, planPublishing } from '../../../operator/registry/publisher.ts';
 
 const VIEW: PublishView = { own: 'new', active: 'old', isEdited: false, others: [], isVouched: false };
 

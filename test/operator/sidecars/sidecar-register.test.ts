@@ -9,8 +9,7 @@ import {
   sweepRegisters,
 } from '../../../operator/sidecars/register-layout.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
-import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';

@@ -2,8 +2,7 @@
 
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
-import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { startEtcd } from './etcd.ts';

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { SOURCE_LINES_ENDING } from '../../../cli/launcher/source-lines.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
-import { exportOwnMetrics } from '../../../operator/kube/own-metrics.ts';
+import { exportOwnMetrics } from '../../../operator/kube/start-operator.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createLifecycle } from '../../../runtime/lifecycle.ts';
 import { MAX_SERIES } from '../../../runtime/metric-definition.ts';

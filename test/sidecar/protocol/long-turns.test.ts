@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../runtime/slices.ts';
-import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
-import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
+import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
+import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { STEP_BYTES } from '../../../sidecar/protocol/json/json-outline.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
-import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
+import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
 import { historyOf, POLL, type Step } from '../runaways/loops.ts';
 import { turnSteps } from './turn-of.ts';

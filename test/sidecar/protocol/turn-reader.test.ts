@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/turns.ts';
-import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/turns.ts';
+import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
+import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
-import { turns as responses } from '../../../sidecar/protocol/openai/responses/turns.ts';
+import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import { historyOf, POLL, type Step } from '../runaways/loops.ts';
 import { readTurn } from './turn-of.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LineIndex, LineRing } from '../../../sidecar/records/line-ring.ts';
+import { LineIndex, LineRing } from '../../../sidecar/records/decision-log.ts';
 
 describe('a ring of lines', () => {
   it('keeps the newest lines and forgets the others by count', () => {

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import * as ws from 'ws';
 import { EventFields, typeOf } from '../../../sidecar/websocket/event-fields.ts';
 import { messagesOf, toFrames } from '../../../sidecar/websocket/event-frames.ts';
-import { RealtimeUsage } from '../../../sidecar/websocket/realtime/realtime-usage.ts';
+import { RealtimeUsage } from '../../../sidecar/websocket/realtime/realtime-call.ts';
 import { CreateEvent, listItems } from '../../../sidecar/websocket/responses/create-event.ts';
 import { readErrorEvent } from '../../../sidecar/websocket/responses/error-events.ts';
 import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, toServerFrames } from '../../../sidecar/websocket/server-frames.ts';

@@ -1,9 +1,85 @@
 // The `Endpoint` for POST /v1/messages.
 
-import type { Endpoint } from '../../protocol.ts';
+import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
+import { MessageUsage } from './message-usage.ts';
 import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
-import { turns } from './turns.ts';
-import { createUsageReader } from './usage.ts';
+
+/** The `TurnDialect` of the messages API: how to read its history. */
+export const turns: TurnDialect = {
+  piecesOf: ({ role, content }) => {
+    const blocks = typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
+    return role === 'assistant'
+      ? [{ kind: 'answer' }, ...blocks.filter(({ type }) => type === 'tool_use').map(toCall)]
+      : blocks.map((block) => ofCaller(block, role === 'user'));
+  },
+  note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
+  // The signature of thinking covers the earlier messages, and later requests would lack the note. A provider tool that
+  // waits for results accepts nothing else.
+  barsNote: ({ thinking, messages }) =>
+    (mapOf(thinking).type ?? 'disabled') !== 'disabled' ||
+    mapsOf(messages).some(({ content }) =>
+      mapsOf(content).some(({ type }) => type === 'server_tool_use' || textOf(type).endsWith('thinking')),
+    ),
+};
+
+/** A `fallback` block has a `trigger`. */
+const BLOCK = { trigger: 'detail' } as const;
+
+const ANSWER = shapeOf({
+  id: 'id',
+  usage: 'usage',
+  model: 'model',
+  content: shapeOf(BLOCK, 'text'),
+  stop_details: 'detail',
+  error: 'error',
+});
+
+const EVENT = {
+  type: 'type',
+  message: shapeOf({ id: 'id', usage: 'detail', model: 'model' }),
+  content_block: shapeOf(BLOCK),
+  delta: shapeOf({ stop_details: 'detail' }),
+  usage: 'usage',
+  error: 'error',
+} as const;
+
+/**
+ * `message_start` reports the input and one output token. Each `message_delta` reports the totals so far. So a stream
+ * that is cut before its `message_delta` reports the true input, but far too little output. Settlement then takes the
+ * larger of that and the estimate from `outputBytes`.
+ */
+const STREAM: StreamShape = {
+  event: shapeOf(EVENT),
+  longEvent: shapeOf({ ...EVENT, delta: shapeOf({ text: 'text', thinking: 'text', partial_json: 'text' }) }),
+  report: new KeySearch('usage'),
+  repeatsText: false,
+};
 
 export const messages: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+
+function toCall({ id, name, input }: JsonObject): ConversationPiece {
+  return { kind: 'call', id: textOf(id), tool: textOf(name), args: input };
+}
+
+function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {
+  const { type, tool_use_id: id, content, is_error: isError } = block;
+  return type === 'tool_result'
+    ? { kind: 'result', id: textOf(id), content, isFailure: isError === true }
+    : { kind: 'message', content: block, isOfUser };
+}
+
+/** A reader for one answer, plain or streamed. */
+function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  const report = new MessageUsage();
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
+  );
+}

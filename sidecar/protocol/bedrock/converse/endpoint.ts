@@ -1,13 +1,23 @@
 // The `Endpoint` for converse and converse-stream.
 
+import type { Usage } from '../../../../core/call/usage.ts';
 import { atOnce } from '../../../../runtime/slices.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonScan } from '../../json/json-scan.ts';
-import type { Endpoint } from '../../protocol.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import type { UsageCollector } from '../../usage-collector.ts';
+import { isInFrames } from '../event-stream/answer-form.ts';
+import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
 import { inFrames } from '../event-stream/framing.ts';
+import { JsonPayloads } from '../event-stream/json-payloads.ts';
 import { parseInSteps } from '../request.ts';
+import { TIER_KEYS, type TierFields, tierOf } from '../tier.ts';
+import { BedrockUsage } from '../token-usage.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
-import { createUsageReader } from './usage.ts';
 
 const TOOLS = inFrames(tools, 'typed');
 
@@ -21,4 +31,72 @@ export function converse(model: string, stream: boolean): Endpoint {
     tools: TOOLS,
     turns,
   };
+}
+
+/** A plain answer, the `metadata` event, and a delta that is too long to buffer. */
+const ANSWER = shapeOf({
+  output: 'text',
+  delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),
+  usage: 'usage',
+  serviceTier: 'detail',
+  performanceConfig: 'detail',
+  trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
+});
+
+/** A reader for one answer, plain or streamed. */
+function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  return readerFor(
+    head,
+    isInFrames(asked, head)
+      ? new FrameReader(new ConverseEvents())
+      : new AnswerReader(ANSWER, new ConverseUsage()),
+  );
+}
+
+class ConverseUsage implements UsageCollector {
+  readonly #tokens = new BedrockUsage();
+  readonly #tier: TierFields = {};
+
+  get usage(): Usage | undefined {
+    const { usage } = this.#tokens;
+    return usage && { ...usage, tier: tierOf(this.#tier) };
+  }
+
+  read(scan: JsonScan): (() => void) | undefined {
+    return this.#tokens.read(scan);
+  }
+
+  readDetail(scan: JsonScan): () => void {
+    const fields: TierFields = {};
+    readFieldsIfObject(scan, TIER_KEYS, (name) => {
+      fields[name] = scan.readString(MAX_WORD_BYTES);
+    });
+    return () => Object.assign(this.#tier, fields);
+  }
+}
+
+/** Only the last event, `metadata`, has usage. */
+class ConverseEvents implements PayloadReader {
+  readonly #json = new JsonPayloads(new ConverseUsage());
+
+  get outputBytes(): number {
+    return this.#json.outputBytes;
+  }
+
+  get isWhole(): boolean {
+    return this.usage() !== undefined;
+  }
+
+  usage(): Usage | undefined {
+    return this.#json.usage();
+  }
+
+  read(type: string, bytes: Buffer, start: number, end: number): void {
+    if (type === 'contentBlockDelta') this.#json.addDelta(bytes, start, end);
+    else if (type === 'metadata') this.#json.parse(ANSWER, bytes, start, end);
+  }
+
+  readLong(): (piece: Buffer) => void {
+    return this.#json.parseLong(ANSWER);
+  }
 }

@@ -1,8 +1,19 @@
 // The `Endpoint`s for embedContent and batchEmbedContents.
 
-import type { Endpoint } from '../../protocol.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { TokenUsage } from '../token-usage.ts';
 import { parseBatch, parseBatchInSteps, parseInSteps, parseRequest } from './request.ts';
-import { createUsageReader } from './usage.ts';
+
+/** The vectors do not count as output, because the model generates no text. */
+const ANSWER = shapeOf({
+  embedding: 'result',
+  embeddings: 'result',
+  usageMetadata: 'usage',
+  error: 'error',
+});
 
 /** The endpoint that embeds one text. */
 export function embedContent(model: string): Endpoint {
@@ -20,4 +31,11 @@ export function embedContents(model: string): Endpoint {
     parseInSteps: (scan) => parseBatchInSteps(scan, model),
     createUsageReader,
   };
+}
+
+// Reads the usage from the answers of embedContent and batchEmbedContents. Older models report none.
+
+/** A reader for one answer, which is never a stream. */
+function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
+  return readerFor(head, new AnswerReader(ANSWER, new TokenUsage('')), false);
 }

@@ -1,10 +1,58 @@
 // The `Endpoint` for generateContent and streamGenerateContent.
 
-import type { Endpoint } from '../../protocol.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
+import { TokenUsage } from '../token-usage.ts';
 import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
-import { turns } from './turns.ts';
-import { createUsageReader } from './usage.ts';
+import { fieldOf } from './tools/spelling.ts';
+
+/** The `TurnDialect` of generateContent: how to read its history. */
+export const turns: TurnDialect = {
+  piecesOf: ({ role, parts }) =>
+    role === 'model' ? [{ kind: 'answer' }, ...mapsOf(parts).flatMap(toCalls)] : mapsOf(parts).map(ofCaller),
+  note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
+};
+
+/** Besides text, parts contain media and opaque signatures, which do not count as text. */
+const PARTS = shapeOf(
+  { thoughtSignature: 'result', inlineData: 'result', codeExecutionResult: 'detail' },
+  'text',
+);
+
+/** It is read member by member, because with its sources it can be too long to buffer. */
+const GROUNDING = shapeOf({
+  webSearchQueries: 'detail',
+  imageSearchQueries: 'detail',
+  groundingChunks: shapeOf({ web: 'detail', maps: 'detail', retrievedContext: 'detail' }),
+});
+
+/** The shape of an answer, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
+const ANSWER = shapeOf({
+  candidates: shapeOf({
+    content: shapeOf({ parts: PARTS }),
+    finishReason: 'finish',
+    groundingMetadata: GROUNDING,
+    urlContextMetadata: shapeOf({ urlMetadata: 'detail' }),
+  }),
+  promptFeedback: 'result',
+  usageMetadata: 'usage',
+  modelVersion: 'model',
+  error: 'error',
+});
+
+const STREAM: StreamShape = {
+  event: ANSWER,
+  longEvent: ANSWER,
+  report: new KeySearch('usageMetadata'),
+  repeatsText: false,
+};
 
 /** The endpoint of one model, as a stream or not. */
 export function generate(model: string, stream: boolean): Endpoint {
@@ -15,4 +63,26 @@ export function generate(model: string, stream: boolean): Endpoint {
     tools,
     turns,
   };
+}
+
+// Clients invent ids for results whose calls have none. So calls and results are paired by order, as the API does.
+
+function toCalls(part: JsonObject): ConversationPiece[] {
+  const call = fieldOf(part, 'functionCall');
+  return isMap(call) ? [{ kind: 'call', id: '', tool: textOf(call.name), args: call.args }] : [];
+}
+
+function ofCaller(part: JsonObject): ConversationPiece {
+  const result = fieldOf(part, 'functionResponse');
+  if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
+  const content = [JSON.stringify(result.response), result.parts];
+  return { kind: 'result', id: '', content, isFailure: Boolean(mapOf(result.response).error) };
+}
+
+/** A reader for one answer of this model, plain or streamed. */
+export function createUsageReader(model: string, asked: Asked, head: AnswerHead): UsageReader {
+  const report = new TokenUsage(model);
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new AnswerReader({ ...ANSWER, mayBeList: true }, report),
+  );
 }

@@ -1,9 +1,105 @@
 // The `Endpoint` for POST /chat/completions.
 
-import type { Endpoint } from '../../protocol.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
+import { LastUsage, readTokenUsage } from '../token-usage.ts';
+import { ExtraEventFilter } from './extra-event.ts';
 import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
-import { createUsageReader } from './usage.ts';
 
 export const chat: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+
+/** Some servers report usage or errors inside a choice (Moonshot, OpenRouter) or in their own field (Groq). */
+const REPORT = { usage: 'usage', error: 'error' } as const;
+const OUTERMOST = { ...REPORT, model: 'model', service_tier: 'tier', timings: 'timings' } as const;
+
+/** A plain answer. */
+const CHAT_ANSWER: AnswerShape = {
+  ...shapeOf({ ...OUTERMOST, choices: shapeOf(REPORT, 'text'), x_groq: shapeOf(REPORT) }),
+  usual: shapeOf({ ...OUTERMOST, choices: 'text' }),
+};
+
+const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) } as const;
+
+/** The text fields of a delta. Images and audio are in other fields. */
+const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
+
+/** A stream of chunks. If requested, `usage` is near the end of every chunk, and is null in all but one. */
+const CHAT_STREAM: StreamShape = {
+  event: shapeOf(CHUNK),
+  longEvent: shapeOf({ ...CHUNK, choices: shapeOf({ ...REPORT, delta: DELTA, text: 'text' }) }),
+  report: new KeySearch('usage'),
+  repeatsText: false,
+};
+
+/**
+ * A reader for one answer, plain or streamed. If the sidecar asked for the usage event, the reader removes it from the
+ * stream. That is impossible in a compressed answer (see `EncodedReader`).
+ */
+function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  const { answers = 1 } = asked;
+  const report = answers > 1 ? new ChoiceUsage(answers) : new LastUsage(readTokenUsage);
+  const filter = asked.usageSpliced ? new ExtraEventFilter() : undefined;
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(CHAT_STREAM, report, filter) : new AnswerReader(CHAT_ANSWER, report),
+  );
+}
+
+/**
+ * Collects the usage of an answer with several choices. Most servers report it for all choices together, once or
+ * cumulatively. llama-server reports each choice by itself in a stream, and only the first one in a plain answer. Like
+ * its own metrics, it counts the prompt for each choice. Its `timings` tell it apart, whatever the upstream is named.
+ */
+class ChoiceUsage implements UsageCollector {
+  readonly #choices: number;
+  #last: Usage | undefined = undefined;
+  readonly #sum = { inputTokens: 0, cacheReadTokens: 0, outputTokens: 0 };
+  #reports = 0;
+  #hasTimings = false;
+
+  /** `choices` is how many the request asked for, over all its prompts. */
+  constructor(choices: number) {
+    this.#choices = choices;
+  }
+
+  /** A choice without a report is taken to have the average input of the others. */
+  get usage(): Usage | undefined {
+    // More reports than choices can only be cumulative.
+    if (this.#last === undefined || !this.#hasTimings || this.#reports > this.#choices) return this.#last;
+    const scale = this.#choices / this.#reports;
+    return {
+      inputTokens: Math.ceil(this.#sum.inputTokens * scale),
+      cacheReadTokens: Math.ceil(this.#sum.cacheReadTokens * scale),
+      cacheWriteTokens: 0,
+      outputTokens: this.#sum.outputTokens,
+      summedChoices: this.#reports === this.#choices ? 'all' : 'some',
+    };
+  }
+
+  read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
+    if (part === 'timings') {
+      scan.skip();
+      return () => {
+        this.#hasTimings = true;
+      };
+    }
+    const usage = readTokenUsage(scan);
+    return usage && (() => this.#add(usage));
+  }
+
+  #add(usage: Usage): void {
+    this.#last = laterUsage(this.#last, usage);
+    this.#reports += 1;
+    this.#sum.inputTokens += usage.inputTokens;
+    this.#sum.cacheReadTokens += usage.cacheReadTokens;
+    this.#sum.outputTokens += usage.outputTokens;
+  }
+}

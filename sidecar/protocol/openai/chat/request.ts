@@ -3,6 +3,7 @@
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
+import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
@@ -12,7 +13,6 @@ import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readModel, readText, takeNull } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
-import { addStreamOptions, readStreamOptions } from './usage-splice.ts';
 
 const FIELDS = new JsonKeyTable([
   'model',
@@ -44,6 +44,12 @@ const FIELDS = new JsonKeyTable([
 export const TAKES_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
 
 type Field = (typeof FIELDS.names)[number];
+
+const LOWER_F = 0x66;
+const LOWER_N = 0x6e;
+const OPEN_OBJECT = 0x7b;
+
+const OPTION_KEYS = new JsonKeyTable(['include_usage']);
 
 /**
  * Parses a completions request, with messages or with prompts.
@@ -184,4 +190,33 @@ class ChatRequest implements RequestReader<Field> {
   private usageSplice(closingBrace: number): Splice | undefined {
     return this.hasOptions ? this.options : addStreamOptions(closingBrace);
   }
+}
+
+/**
+ * Consumes the value of `stream_options`. Returns the splice that makes it ask for usage. Returns undefined if it
+ * already does, or if the value is invalid, which the provider will report.
+ */
+function* readStreamOptions(scan: JsonScan): Steps<Splice | undefined> {
+  const first = scan.peek();
+  const at = scan.pos;
+  if (first !== OPEN_OBJECT) {
+    scan.skip();
+    return first === LOWER_N ? { at, removedBytes: 4, inserted: '{"include_usage":true}' } : undefined;
+  }
+  let splice: Splice | undefined = {
+    at: at + 1,
+    removedBytes: 0,
+    inserted: scan.isEmpty() ? '"include_usage":true' : '"include_usage":true,',
+  };
+  yield* readFieldsInSteps(scan, OPTION_KEYS, () => {
+    const isFalse = scan.peek() === LOWER_F;
+    splice = isFalse ? { at: scan.pos, removedBytes: 5, inserted: 'true' } : undefined;
+    scan.skip();
+  });
+  return splice;
+}
+
+/** The splice for a body without `stream_options` whose last member ends before the `}` at `at`. */
+function addStreamOptions(at: number): Splice {
+  return { at, removedBytes: 0, inserted: ',"stream_options":{"include_usage":true}' };
 }

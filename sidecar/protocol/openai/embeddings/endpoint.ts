@@ -1,7 +1,101 @@
 // The `Endpoint` for POST /embeddings.
 
-import type { Endpoint } from '../../protocol.ts';
-import { parseInSteps, parseRequest } from './request.ts';
-import { createUsageReader } from './usage.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
+import { toModelCall } from '../../model-call.ts';
+import type {
+  AnswerHead,
+  Asked,
+  Endpoint,
+  ParsedRequest,
+  RequestFacts,
+  UsageReader,
+} from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { readId, readModel } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { readTokens } from '../../token-count.ts';
+import { COST_FIELDS, ReportedCost } from '../reported-cost.ts';
+import { LastUsage } from '../token-usage.ts';
+
+const FIELDS = new JsonKeyTable(['model', 'input', 'user']);
+type Field = (typeof FIELDS.names)[number];
+
+/** The vectors do not count as output, because the model generates no text. */
+const ANSWER = shapeOf({ data: 'result', usage: 'usage', model: 'model', error: 'error' });
+
+const COUNTS = new JsonKeyTable(['prompt_tokens', 'total_tokens', ...COST_FIELDS]);
+
+/** The fields read so far. */
+class EmbeddingsRequest implements RequestReader<Field> {
+  private readonly scan: JsonScan;
+  private readonly input: InputMeter;
+  private model = '';
+  private user: string | undefined = undefined;
+
+  constructor(scan: JsonScan) {
+    this.scan = scan;
+    this.input = new InputMeter(scan);
+  }
+
+  read(field: Field): Steps<unknown> | undefined {
+    if (field === 'input') return this.input.readTexts();
+    if (field === 'model') this.model = readModel(this.scan);
+    else this.user = readId(this.scan);
+    return undefined;
+  }
+
+  facts(): RequestFacts {
+    const call = toModelCall({
+      model: this.model,
+      maxOutputTokens: 0,
+      user: this.user,
+      session: undefined,
+      features: this.input.features(),
+    });
+    return {
+      calls: [call],
+      stream: false,
+      background: false,
+      body: this.scan.bytes,
+    };
+  }
+}
 
 export const embeddings: Endpoint = { parseRequest, parseInSteps, createUsageReader };
+
+/**
+ * Parses an embeddings request. The estimate counts each text as a message, and each token id as a token. There is no
+ * output, so the cap is 0. The body needs no edit, because this API always reports usage.
+ */
+function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new EmbeddingsRequest(scan));
+}
+
+/** Like `parseInSteps`, but synchronous. */
+export function parseRequest(body: Buffer): ParsedRequest {
+  return atOnce(parseInSteps(new JsonScan(body)));
+}
+
+/** A reader for one answer, which is never a stream. */
+function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
+  return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readUsage)), false);
+}
+
+/** All tokens are input, and some servers report only their total. */
+function readUsage(scan: JsonScan): Usage | undefined {
+  let inputTokens = -1;
+  const cost = new ReportedCost();
+  readFieldsIfObject(scan, COUNTS, (field) => {
+    if (field !== 'prompt_tokens' && field !== 'total_tokens') cost.read(scan, field);
+    else inputTokens = Math.max(inputTokens, readTokens(scan) ?? -1);
+  });
+  if (inputTokens < 0 || scan.problem !== undefined) return undefined;
+  return cost.addTo({ inputTokens, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 });
+}

@@ -1,11 +1,21 @@
 // The `Endpoint` for POST /images/generations, /images/edits and /images/variations.
 
-import type { Usage } from '../../../../core/call/usage.ts';
-import { exactly, NO_TOKENS } from '../../../../core/price/quote.ts';
+import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
+import { exactly, NO_TOKENS, type Quoted } from '../../../../core/price/quote.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { countOf, type MediaFields, wordOf } from '../../media/media-fields.ts';
-import { imageTokens } from './image-tokens.ts';
-import { createUsageReader } from './usage.ts';
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
+import { readTokenUsage } from '../token-usage.ts';
+import { readImageUsage } from './image-usage.ts';
 
 const PICTURES = ['image', 'images', 'mask', 'markup'] as const;
 const NAMES = [
@@ -26,12 +36,79 @@ const BYTES_PER_TOKEN = 4;
 const OPEN_ENDED =
   'No field bounds the tokens of a GIF, an SVG or a chosen `complexity`, and the limit is strict: leave that out, or give the limit `reserve: Learned`.';
 
+const ANSWER = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
+const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });
+const STREAM: StreamShape = {
+  event: EVENT,
+  longEvent: EVENT,
+  report: new KeySearch('usage'),
+  repeatsText: false,
+};
+
+const MODEL = new JsonKeyTable(['model']);
+
+/** In a stream each finished image has its own report. An SVG is written by a second model, which is billed too. */
+class ImageUsage implements UsageCollector {
+  private drawn: Usage | undefined = undefined;
+  private written: Usage | undefined = undefined;
+
+  get usage(): Usage | undefined {
+    const [drawn, written] = [this.drawn, this.written];
+    return drawn && written ? { ...addUsage(drawn, written), parts: [drawn, written] } : drawn;
+  }
+
+  read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
+    const start = scan.pos;
+    const usage = part === 'tools' ? readTokenUsage(scan) : readImageUsage(scan);
+    if (usage === undefined) return undefined;
+    if (part === 'tools') {
+      const model = modelIn(scan.again(start, scan.pos));
+      return () => {
+        this.written = { ...usage, model };
+      };
+    }
+    return () => {
+      this.drawn = this.drawn === undefined ? usage : addUsage(this.drawn, usage);
+    };
+  }
+}
+
 export const images = mediaEndpoint<Name>({
   names: NAMES,
   lists: ['image', 'images'],
   read,
   createUsageReader,
 });
+
+/** GPT Image 1 and 1.5, at the largest size. */
+const FIRST_MODELS = /^(?:gpt-image-1|chatgpt-image)/;
+const FIRST_TOKENS: ReadonlyMap<string, number> = new Map([
+  ['low', 408],
+  ['medium', 1_584],
+]);
+const FIRST_HIGH_TOKENS = 6_240;
+
+/** Later models draw on a grid. A quality sets its cells along the longer side, and what they count for. */
+type Grid = readonly [cells: number, factor: number];
+const FINEST: Grid = [96, 1];
+const SECOND_MODEL = /^gpt-image-2(?:-\d|$)/;
+const SECOND_GRIDS: ReadonlyMap<string, Grid> = new Map([
+  ['low', [16, 1]],
+  ['medium', [48, 1]],
+]);
+/** The factors are those of 2.6; in 2.5 they are 1. */
+const LATER_GRIDS: ReadonlyMap<string, Grid> = new Map([
+  ['low', [16, 4.2]],
+  ['medium', [24, 3.3]],
+  ['high', [48, 1]],
+  ['xhigh', [64, 1]],
+]);
+const KNOWN_MODELS = /^gpt-image-2(?:\.[56])?(?:-|$)/;
+
+type Size = readonly [width: number, height: number];
+const USUAL: Size = [1_024, 1_024];
+/** The most pixels that the API draws, in the shape that takes the most tokens. */
+const LARGEST: Size = [2_880, 2_880];
 
 function read(fields: MediaFields<Name>): MediaRequest | undefined {
   const word = (name: Name, absent = ''): string => wordOf(fields.get(name), absent);
@@ -75,5 +152,62 @@ function toUsage(textTokens: number, pictureTokens: number, outputTokens: number
     inputTokens: Math.ceil(textTokens) + pictureTokens,
     outputTokens,
     media: { image: { inputTokens: pictureTokens, cacheReadTokens: 0, outputTokens } },
+  };
+}
+
+/** If the model chooses the quality or the size, `most` assumes the highest. */
+function imageTokens(model: string, quality: string, size: string): Quoted<number> {
+  const usualQuality = quality === 'auto' ? 'medium' : quality;
+  if (FIRST_MODELS.test(model)) {
+    const tokensAt = (level: string): number => FIRST_TOKENS.get(level) ?? FIRST_HIGH_TOKENS;
+    return { expected: tokensAt(usualQuality), most: tokensAt(quality) };
+  }
+  const grids = SECOND_MODEL.test(model) ? SECOND_GRIDS : LATER_GRIDS;
+  const [, width, height] = /^([1-9]\d{1,4})x([1-9]\d{1,4})$/.exec(size) ?? [];
+  const given: Size | undefined = width === undefined ? undefined : [Number(width), Number(height)];
+  return {
+    expected: gridTokens(grids.get(usualQuality) ?? FINEST, given ?? USUAL),
+    most: gridTokens(grids.get(quality) ?? FINEST, given ?? LARGEST),
+    whyUnbounded: KNOWN_MODELS.test(model)
+      ? undefined
+      : 'Flyball does not know how many tokens an image of this model takes, and the limit is strict: give the limit `reserve: Learned`.',
+  };
+}
+
+function gridTokens([cells, factor]: Grid, [width, height]: Size): number {
+  const across = Math.ceil((cells * Math.min(width, height)) / Math.max(width, height));
+  return Math.ceil(factor * Math.ceil((cells * across * (2_000_000 + width * height)) / 4_000_000));
+}
+
+/** A reader for one answer, plain or streamed. */
+function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  const report = new ImageUsage();
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
+  );
+}
+
+function modelIn(scan: JsonScan): string | undefined {
+  let model: string | undefined;
+  readFieldsIfObject(scan, MODEL, () => {
+    model = scan.readString(MAX_WORD_BYTES);
+  });
+  return model;
+}
+
+/** The sum of the token counts, and of the image tokens among them. */
+function addUsage(a: Usage, b: Usage): Usage {
+  return {
+    ...addTokens(a, b),
+    cacheWriteTokens: a.cacheWriteTokens + b.cacheWriteTokens,
+    media: { image: addTokens(a.media?.image ?? NO_TOKENS, b.media?.image ?? NO_TOKENS) },
+  };
+}
+
+function addTokens(a: MediaTokens, b: MediaTokens): MediaTokens {
+  return {
+    inputTokens: a.inputTokens + b.inputTokens,
+    cacheReadTokens: a.cacheReadTokens + b.cacheReadTokens,
+    outputTokens: a.outputTokens + b.outputTokens,
   };
 }

@@ -1,9 +1,135 @@
 // The `Endpoint` for POST /responses.
 
-import type { Endpoint } from '../../protocol.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
+import { type JsonObject, textOf } from '../../json/json.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
+import { createEitherReader } from '../../read-answer/either-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { readTokens } from '../../token-count.ts';
+import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
+import { readImageUsage } from '../images/image-usage.ts';
+import { readTokenUsage } from '../token-usage.ts';
 import { parseInSteps, parseRequest } from './request.ts';
 import { tools } from './tools/dialect.ts';
-import { turns } from './turns.ts';
-import { createUsageReader } from './usage.ts';
+
+/** The `TurnDialect` of the responses API: how to read its history. */
+export const turns: TurnDialect = {
+  piecesOf: (item) => ((item.type ?? item.role) === undefined ? [] : [toPiece(item)]),
+  note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
+};
 
 export const responses: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+
+function toPiece(item: JsonObject): ConversationPiece {
+  const { role, content, output } = item;
+  const type = textOf(item.type);
+  const id = textOf(item.call_id ?? item.id);
+  if (type.endsWith('_output'))
+    return { kind: 'result', id, content: output, isFailure: readsAsFailure(output) };
+  if (type.endsWith('_call')) {
+    const args = [item.arguments, item.input, item.action, item.actions, item.operation];
+    return { kind: 'call', id, tool: textOf(item.name) || type, args };
+  }
+  if (role === 'assistant' || type === 'reasoning' || type === 'item_reference') return { kind: 'answer' };
+  return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
+}
+
+/** A reader for one answer, plain or streamed. */
+function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  const report = new ResponseUsage();
+  return createEitherReader(asked, head, (isStream) =>
+    isStream ? new StreamReader(RESPONSE_STREAM, report) : new AnswerReader(RESPONSE_ANSWER, report),
+  );
+}
+
+const TOOLS = new JsonKeyTable(['web_search', 'image_gen']);
+const SEARCHES = new JsonKeyTable(['num_requests']);
+
+/** The last reported tokens, and the web searches and images that are billed in addition. */
+class ResponseUsage implements UsageCollector {
+  private tokens: Usage | undefined = undefined;
+  private webSearches: number | undefined = undefined;
+  private imageTool: Usage | undefined = undefined;
+
+  get usage(): Usage | undefined {
+    return this.tokens && { ...this.tokens, webSearches: this.webSearches, imageTool: this.imageTool };
+  }
+
+  read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
+    return part === 'usage' ? this.readTokens(scan) : this.readTools(scan);
+  }
+
+  private readTokens(scan: JsonScan): (() => void) | undefined {
+    const tokens = readTokenUsage(scan);
+    if (tokens === undefined) return undefined;
+    return () => {
+      this.tokens = laterUsage(this.tokens, tokens);
+    };
+  }
+
+  private readTools(scan: JsonScan): (() => void) | undefined {
+    let webSearches: number | undefined;
+    let images: Usage | undefined;
+    readFieldsIfObject(scan, TOOLS, (tool) => {
+      if (tool === 'image_gen') images = readImageUsage(scan);
+      else
+        readFieldsIfObject(scan, SEARCHES, () => {
+          webSearches = readTokens(scan);
+        });
+    });
+    if (scan.problem !== undefined) return undefined;
+    return () => {
+      this.webSearches = webSearches ?? this.webSearches;
+      if (images?.outputTokens) this.imageTool = images;
+    };
+  }
+}
+
+const STATE = {
+  id: 'id',
+  status: 'status',
+  model: 'model',
+  service_tier: 'tier',
+  usage: 'usage',
+  tool_usage: 'tools',
+  error: 'error',
+} as const;
+
+/**
+ * `tool_usage` does not include file searches, and may be absent. Then each web search call is billed, except those
+ * that only read a page.
+ */
+const countItem: SearchCount = (type, searches) => {
+  if (type === 'web_search_call') searches.webSearches += 1;
+  else if (type === 'file_search_call') searches.fileSearches += 1;
+};
+const countAction: SearchCount = (type, searches) => {
+  if (type === 'open_page' || type === 'find_in_page') searches.webSearches -= 1;
+};
+const ITEM = { type: countItem, action: shapeOf({ type: countAction }) };
+
+/** A plain answer. */
+const RESPONSE_ANSWER = shapeOf({
+  ...STATE,
+  output: shapeOf({ ...ITEM, action: { ...ITEM.action, isText: true } }, 'text'),
+});
+
+const EVENT = { type: 'type', response: shapeOf({ ...STATE, output: shapeOf(ITEM) }) } as const;
+
+/**
+ * A stream. Its first and its last events repeat the whole response: its instructions, its tools, and all of its output.
+ * Usage comes with `response.completed`, `response.incomplete` or `response.failed`.
+ */
+const RESPONSE_STREAM: StreamShape = {
+  event: shapeOf(EVENT),
+  longEvent: shapeOf({ ...EVENT, delta: 'text' }),
+  report: new KeySearch('response'),
+  repeatsText: true,
+};

@@ -2,6 +2,7 @@
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
@@ -11,7 +12,6 @@ import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
-import { readConversation } from './conversation.ts';
 import { imageModelIn } from './image-model.ts';
 
 const FIELDS = new JsonKeyTable([
@@ -50,6 +50,9 @@ export const RUN_BY_CALLER: ReadonlySet<string> = new Set([
   'shell',
   'apply_patch',
 ]);
+
+const OPEN_OBJECT = 0x7b;
+const KEYS = new JsonKeyTable(['id']);
 
 /**
  * Parses a responses request. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`, else the
@@ -190,4 +193,14 @@ class ResponsesRequest implements RequestReader<Field> {
     this.runsTools = (yield* this.input.readTools(isRunByCaller)) > 0;
     if (draws) this.imageModel = yield* imageModelIn(scan.again(start, scan.pos));
   }
+}
+
+/** Consumes the value of `conversation`. Returns its id, or undefined if it is null or has none. */
+function* readConversation(scan: JsonScan): Steps<string | undefined> {
+  if (scan.peek() !== OPEN_OBJECT) return readId(scan);
+  let id: string | undefined;
+  yield* readFieldsInSteps(scan, KEYS, () => {
+    id = readId(scan);
+  });
+  return id;
 }

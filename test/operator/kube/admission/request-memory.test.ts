@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { expect, it } from 'vitest';
-import { RequestMemory } from '../../../../operator/kube/admission/request-memory.ts';
+import { RequestMemory } from '../../../../operator/kube/admission/admission-server.ts';
 
 const MIB = 2 ** 20;
 const read = async (body: string): Promise<string> => body;

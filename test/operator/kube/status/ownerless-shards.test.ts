@@ -4,7 +4,7 @@ import {
   OWNERLESS_AFTER_MS,
   OwnerlessShards,
   type Ownerships,
-} from '../../../../operator/kube/status/ownerless-shards.ts';
+} from '../../../../operator/kube/status/start-status.ts';
 import { ownedBut } from '../sample-ownerships.ts';
 
 it.each<[string, Ownerships, number]>([

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RevisionLog } from '../../../../operator/kube/status/revision-log.ts';
+import { RevisionLog } from '../../../../operator/kube/status/start-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
 
 const at = (revision: number, ...documents: readonly string[]): RegistryState => ({

@@ -4,7 +4,7 @@ import type { EventText } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
 import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
-import { ClusterViewer } from '../../../../operator/kube/status/cluster-view.ts';
+import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts';
 import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';

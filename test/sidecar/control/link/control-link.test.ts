@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createChoices } from '../../../../scripts/corpus/random.ts';
-import { backoffMs } from '../../../../sidecar/control/link/backoff.ts';
+import { backoffMs } from '../../../../sidecar/control/link/replica-link.ts';
 import { controlUrls } from '../../../../sidecar/settings/control-addresses.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { policyOf } from '../../governed.ts';

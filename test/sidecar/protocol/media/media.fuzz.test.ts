@@ -6,7 +6,7 @@ import { atOnce } from '../../../../runtime/slices.ts';
 import { interactions } from '../../../../sidecar/protocol/gemini/interactions/endpoint.ts';
 import { veo } from '../../../../sidecar/protocol/gemini/predict/endpoint.ts';
 import { audioMsOf } from '../../../../sidecar/protocol/media/audio-length.ts';
-import { readForm } from '../../../../sidecar/protocol/media/form.ts';
+import { readForm } from '../../../../sidecar/protocol/media/media-fields.ts';
 import { speech } from '../../../../sidecar/protocol/openai/audio/speech.ts';
 import { transcriptions } from '../../../../sidecar/protocol/openai/audio/transcription.ts';
 import { images } from '../../../../sidecar/protocol/openai/images/endpoint.ts';

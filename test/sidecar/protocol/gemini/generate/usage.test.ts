@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createUsageReader } from '../../../../../sidecar/protocol/gemini/generate/usage.ts';
+import { createUsageReader } from '../../../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import type { UsageReader } from '../../../../../sidecar/protocol/protocol.ts';
 import { coarseAndFine } from '../../cuts.ts';
 import { factsWith, PLAIN, readThrough, STREAM } from '../../transcript.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/openai/embeddings/request.ts';
+import { parseRequest } from '../../../../../sidecar/protocol/openai/embeddings/endpoint.ts';
 import { text } from '../../chat-content.ts';
 import { countContent, toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
