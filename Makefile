@@ -150,7 +150,7 @@ kube-programs:
 
 .PHONY: otel-test
 otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes
-	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/otlp
+	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/observe/otlp
 
 # The Python SDKs for the matrix.
 .venv/.installed: test/sdk/requirements.txt
@@ -294,8 +294,8 @@ generated: generate ## fail if generated code or a generated page was out of dat
 # Prices change: update the list before a release. Needs Python with pip.
 .PHONY: prices
 prices: node_modules/.installed ## update the built-in price list from published price lists
-	python3 scripts/renew-prices.py core/price/list
-	vitest run test/core/price
+	python3 scripts/renew-prices.py core/prices/list
+	vitest run test/core/prices
 
 .PHONY: format
 format: node_modules/.installed ## format the sources

@@ -3,25 +3,25 @@
 // A sidecar and a replica each implement `Admin` over their own stores, and serve it with `adminRoutes`. Commands call
 // it through `adminClient`. A row of `ROUTES` has both ends of a route, so that they cannot drift apart.
 
-import type { Approval, PersonAnswer } from '../core/approval/approval.ts';
-import type { AnswerOutcome } from '../core/approval/approval-list.ts';
-import { parseApprovals } from '../core/approval/parse-approval.ts';
-import { parseJsonText } from '../core/common/json-text.ts';
-import { isMap, listOf, mapOf } from '../core/common/plain-value.ts';
+import type { Approval, PersonAnswer } from '../core/approvals/approval.ts';
+import type { AnswerOutcome } from '../core/approvals/approval-list.ts';
+import { parseApprovals } from '../core/approvals/parse-approval.ts';
 import {
   type BudgetAction,
   type BudgetResult,
   parseBudgetAction,
   parseBudgetRecord,
   parseBudgetResult,
-} from '../core/extra/budget-act.ts';
-import { parseBucketName } from '../core/extra/budget-name.ts';
-import { type BudgetSearch, type FoundBudgets, toSearch } from '../core/extra/budget-search.ts';
-import { type HistoryRecord, parseWriteOff } from '../core/extra/write-off.ts';
+} from '../core/budgets/budget-action.ts';
+import { parseBucketName } from '../core/budgets/budget-name.ts';
+import { type BudgetSearch, type FoundBudgets, toSearch } from '../core/budgets/budget-search.ts';
+import { type HistoryRecord, parseWriteOff } from '../core/budgets/write-off.ts';
+import { parseJsonText } from '../core/common/json-text.ts';
+import { isMap, listOf, mapOf } from '../core/common/plain-value.ts';
 import { AMOUNTS } from '../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../core/history/usage-history.ts';
-import { parseAction, parseActions, type StopAction, toActionData } from '../core/stop/stop-act.ts';
+import { parseAction, parseActions, type StopAction, toActionData } from '../core/stops/stop-action.ts';
 import type { PrivateRoutes } from '../runtime/health-server.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';

@@ -1,8 +1,8 @@
-// Stores and answers approval requests by the rules in `core/approval`. Used by a standalone sidecar and by each
+// Stores and answers approval requests by the rules in `core/approvals`. Used by a standalone sidecar and by each
 // replica.
 
 import { randomBytes } from 'node:crypto';
-import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../core/approval/approval.ts';
+import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../core/approvals/approval.ts';
 import {
   type AnswerOutcome,
   type ApprovalList,
@@ -11,9 +11,9 @@ import {
   consult,
   giveBack,
   withoutEnded,
-} from '../core/approval/approval-list.ts';
-import { describeBudget, toExtraAmount } from '../core/approval/budget-question.ts';
-import { type BudgetAction, type BudgetResult, isDone } from '../core/extra/budget-act.ts';
+} from '../core/approvals/approval-list.ts';
+import { describeBudget, toExtraAmount } from '../core/approvals/budget-question.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../core/budgets/budget-action.ts';
 import { namespaceOfRule } from '../core/policy/plan.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { digestOf } from '../wire/digest.ts';

@@ -12,11 +12,11 @@ import { createClock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import { readSettings } from '../runtime/settings.ts';
 import { createTelemetry } from '../runtime/telemetry.ts';
-import { DECIDER_BOUNDS } from '../sidecar/bounds.ts';
 import { Governor } from '../sidecar/call/governor.ts';
+import { createMetrics } from '../sidecar/call/metrics.ts';
 import { ControlPlane } from '../sidecar/control/control-plane.ts';
-import { createMetrics } from '../sidecar/metrics.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../sidecar/settings/settings.ts';
+import { DECIDER_BOUNDS } from '../sidecar/start/bounds.ts';
 import { LOAD_CORE } from './pinned-process.ts';
 
 /** Sidecars that connect at the same time. */

@@ -7,8 +7,8 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { createClock } from '../runtime/clock.ts';
-import { OwnConnections } from '../sidecar/past/own-connections.ts';
-import { ForeignConnections } from '../sidecar/past/past-watch.ts';
+import { ForeignConnections } from '../sidecar/observe/bypass/bypass-watch.ts';
+import { OwnConnections } from '../sidecar/observe/bypass/own-connections.ts';
 import { printTable } from './report.ts';
 
 const [PORT, OWN_PORT] = [8_000, 15_582];

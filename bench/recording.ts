@@ -8,10 +8,10 @@ import type { Violation } from '../core/denial/denial.ts';
 import { createClock } from '../runtime/clock.ts';
 import { createTelemetry } from '../runtime/telemetry.ts';
 import { createDecisionIds } from '../sidecar/call/decision-id.ts';
+import { createMetrics } from '../sidecar/call/metrics.ts';
 import { AT_ONCE } from '../sidecar/call/waited.ts';
-import { createMetrics } from '../sidecar/metrics.ts';
-import { createDecisionLogger } from '../sidecar/records/decision-log.ts';
-import type { DecisionRecord, SettlementRecord } from '../sidecar/records/log-line.ts';
+import { createDecisionLogger } from '../sidecar/observe/records/decision-log.ts';
+import type { DecisionRecord, SettlementRecord } from '../sidecar/observe/records/log-line.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
 import { printRatio, printTable } from './report.ts';
 

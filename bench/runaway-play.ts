@@ -1,8 +1,8 @@
 // Plays a kind of agent against the real rules, in virtual time.
 
 import { hashString } from '../core/common/hash-string.ts';
-import { fingerprintOf } from '../core/runaway/fingerprint.ts';
-import { type HashedCall, RunawayRules, type RunawayVerdict } from '../core/runaway/runaway-rules.ts';
+import { fingerprintOf } from '../core/runaways/fingerprint.ts';
+import { type HashedCall, RunawayRules, type RunawayVerdict } from '../core/runaways/runaway-rules.ts';
 import { Dice, type PlayedCall } from './runaway-agent.ts';
 import type { Kind } from './runaway-kinds.ts';
 

@@ -6,9 +6,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Call } from '../core/call/call.ts';
-import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
-import { fingerprintOf } from '../core/runaway/fingerprint.ts';
-import { type HashedCall, RunawayRules } from '../core/runaway/runaway-rules.ts';
+import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
+import { fingerprintOf } from '../core/runaways/fingerprint.ts';
+import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
 import { atOnce } from '../runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
 import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';

@@ -2,6 +2,6 @@
 // listed by each program: `flyball` has other commands between these and it.
 
 import { approvals, approve, deny } from './approvals/commands.ts';
-import { resume, stop, stops } from './stop/commands.ts';
+import { resume, stop, stops } from './stops/commands.ts';
 
 export const ADMIN_COMMANDS = [stop, resume, stops, approvals, approve, deny];

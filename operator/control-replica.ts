@@ -4,8 +4,8 @@
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { readClock } from '../runtime/clock.ts';
+import { ANSWERS } from './approvals/etcd-approval-store.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
-import { ANSWERS } from './approvals/stored-books.ts';
 import { ACTIONS_PREFIX, BudgetRegister, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';
 import { BudgetWorker } from './budgets/budget-worker.ts';
 import { WriteOffRecorder } from './budgets/write-off-recorder.ts';

@@ -1,10 +1,10 @@
 // The settings of a control plane replica, except those of etcd.
 
+import { NOTICE_SETTINGS } from '../common/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../common/prices/price-settings.ts';
 import { BUDGET_SHARES } from '../core/lease/owner/share-size.ts';
 import { hostPort, oneOf, paths, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
-import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
-import { PRICE_SETTINGS } from '../wire/prices/price-settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
 
 export const CONTROL_SETTINGS = {

@@ -1,7 +1,7 @@
 // Every metric of a control replica in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
 
+import { NOTICE_METRICS } from '../common/notices/notice-metrics.ts';
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../runtime/instruments.ts';
-import { NOTICE_METRICS } from '../wire/notices/notice-metrics.ts';
 
 export const CONTROL_METRICS = {
   sidecars: {

@@ -2,7 +2,7 @@
 
 import type { Admin } from '../admin/admin.ts';
 import type { ApprovalKeeper } from '../admin/approval-keeper.ts';
-import { findBudgets, isNamed } from '../core/extra/budget-search.ts';
+import { findBudgets, isNamed } from '../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import { shardOf } from '../core/lease/protocol/shard.ts';
 import type { LimitRule } from '../core/policy/plan.ts';

@@ -1,8 +1,8 @@
 // The options that a control plane replica and its parts share.
 
 import type { BudgetShares } from '../core/lease/owner/share-size.ts';
-import type { ToCommand } from '../core/notice/notice.ts';
-import type { BudgetLoss } from '../core/notice/write-off-notices.ts';
+import type { ToCommand } from '../core/notices/notice.ts';
+import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';

@@ -2,7 +2,9 @@
 
 import { hostname } from 'node:os';
 import { adminRoutes } from '../admin/admin.ts';
-import type { ToCommand } from '../core/notice/notice.ts';
+import type { NoticeSettings } from '../common/notices/notice-settings.ts';
+import type { PriceSettings } from '../common/prices/price-settings.ts';
+import type { ToCommand } from '../core/notices/notice.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { createClock } from '../runtime/clock.ts';
@@ -13,8 +15,6 @@ import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
-import type { NoticeSettings } from '../wire/notices/notice-settings.ts';
-import type { PriceSettings } from '../wire/prices/price-settings.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';

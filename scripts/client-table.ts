@@ -1,7 +1,7 @@
 // The tables of docs/signals.md about clients: what differs from the default, and what real packages were seen to do.
 
+import { CLIENTS, type Client } from '../common/agent-env/clients.ts';
 import { renderTable, replaceSection } from '../sidecar/protocol/signals-reference.ts';
-import { CLIENTS, type Client } from '../wire/clients.ts';
 
 /** The situations that a client is tested in, by column name. */
 const CLIENT_SITUATIONS = {

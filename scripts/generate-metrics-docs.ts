@@ -4,11 +4,11 @@ import { writeFileSync } from 'node:fs';
 import { OPERATOR_METRICS } from '../operator/kube/metrics.ts';
 import { CONTROL_METRICS } from '../operator/metrics.ts';
 import { renderMetricsReference } from '../runtime/metrics-reference.ts';
-import { METRICS } from '../sidecar/metrics.ts';
+import { METRICS } from '../sidecar/call/metrics.ts';
 
 writeFileSync(
   new URL('../docs/metrics.md', import.meta.url),
-  renderMetricsReference('Metrics of the sidecar', 'sidecar/metrics.ts', Object.values(METRICS)),
+  renderMetricsReference('Metrics of the sidecar', 'sidecar/call/metrics.ts', Object.values(METRICS)),
 );
 writeFileSync(
   new URL('../docs/control-metrics.md', import.meta.url),

@@ -2,11 +2,11 @@
 
 import { writeFileSync } from 'node:fs';
 import { CONTROL_PAGE_SETTINGS } from '../cli/control/control.ts';
-import { MEMBER_SETTINGS, SERVER_SETTINGS } from '../cli/team/settings.ts';
 import { CONTROL_SETTINGS } from '../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../operator/inject/injection-settings.ts';
 import { ETCD_SETTINGS } from '../operator/store/etcd-settings.ts';
 import { renderSettingsReference } from '../runtime/settings-reference.ts';
+import { MEMBER_SETTINGS, SERVER_SETTINGS } from '../sidecar/front-ends/team/settings.ts';
 import { SIDECAR_SETTINGS } from '../sidecar/settings/settings.ts';
 
 const HEAD = `# Settings

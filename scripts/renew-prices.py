@@ -1,4 +1,4 @@
-"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/price/list
+"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/prices/list
 
 It writes three files:
 - date-data.ts has the day.

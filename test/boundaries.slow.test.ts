@@ -18,6 +18,7 @@ const COPIED = [
   'proto',
   'runtime',
   'wire',
+  'common',
   'history',
   'admin',
   'page',
@@ -45,7 +46,7 @@ const TYPE_BREACHES: readonly Breach[] = [
   ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],
   ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
   ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
-  ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
+  ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/start/sidecar.ts';\n", /TS6059|TS6307/],
   ['sidecar', 'cli', "export { check } from '../cli/policy/check.ts';\n", /TS6059|TS6307/],
   ['sidecar', 'the operator', "export type { Store } from '../operator/store/store.ts';\n", /TS6059|TS6307/],
   [
@@ -54,7 +55,12 @@ const TYPE_BREACHES: readonly Breach[] = [
     "export { hashString } from '../../../core/common/hash-string.ts';\n",
     /TS6059|TS6307/,
   ],
-  ['operator', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
+  [
+    'operator',
+    'the sidecar',
+    "export type { Sidecar } from '../sidecar/start/sidecar.ts';\n",
+    /TS6059|TS6307/,
+  ],
 ];
 
 const LINT_BREACHES: readonly Breach[] = [

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 const ROOT = join(import.meta.dirname, '..');
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-const SOURCES = globSync('{core,runtime,wire,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}', {
+const SOURCES = globSync('{core,runtime,wire,common,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}', {
   cwd: ROOT,
 });
 
@@ -67,7 +67,7 @@ it.each([
 
 it('the proxy, the life of a call and the upstreams name no tool protocol', () => {
   const neutral = SOURCES.filter((file) => /^sidecar\/(?:http-proxy|call|upstream)\//.test(file));
-  expect(neutral).toContain('sidecar/http-proxy/exchange.ts');
+  expect(neutral).toContain('sidecar/front-ends/http/exchange.ts');
   expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);
 });
 

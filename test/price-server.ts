@@ -4,9 +4,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { digestOf } from '../wire/digest.ts';
+import { readRecord } from './sidecar/front-ends/http/books.ts';
+import { askChat, chatBody } from './sidecar/front-ends/http/chat.ts';
 import type { Governed } from './sidecar/governed.ts';
-import { readRecord } from './sidecar/http-proxy/books.ts';
-import { askChat, chatBody } from './sidecar/http-proxy/chat.ts';
 
 /** Serves `body` at `url` with an ETag, behind one redirect, until the test ends. A number is served as that status. */
 export async function startPriceServer(body: string | number) {

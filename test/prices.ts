@@ -1,12 +1,12 @@
 // Prices for tests. Their day is fixed, so that no result changes with a price's start date.
 
-import { PriceBook } from '../core/price/list/price-book.ts';
-import { BUILT_IN, PriceList } from '../core/price/list/price-list.ts';
-import type { PublishedModel } from '../core/price/list/published.ts';
-import type { Price } from '../core/price/price.ts';
+import { PriceBook } from '../core/prices/list/price-book.ts';
+import { BUILT_IN, PriceList } from '../core/prices/list/price-list.ts';
+import type { PublishedModel } from '../core/prices/list/published.ts';
+import type { Price } from '../core/prices/price.ts';
 import type { Log } from '../runtime/log.ts';
-import { parsePrices } from '../sidecar/meter/price-file.ts';
-import { Prices, type UnpricedModels } from '../sidecar/meter/prices.ts';
+import { parsePrices } from '../sidecar/protocol/meter/price-file.ts';
+import { Prices, type UnpricedModels } from '../sidecar/protocol/meter/prices.ts';
 import { createFakeClock } from './runtime/fake-clock.ts';
 import { SILENT } from './silent-log.ts';
 

@@ -4,7 +4,7 @@
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
 import { WebSocketServer } from 'ws';
-import { toServerFrames } from '../../sidecar/websocket/server-frames.ts';
+import { toServerFrames } from '../../sidecar/front-ends/websocket/server-frames.ts';
 import { serveUntilStdinEnds } from '../pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from '../raw-server.ts';
 import { SAMPLES, type Sample } from './samples.ts';

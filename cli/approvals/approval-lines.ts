@@ -1,6 +1,6 @@
 // Formats approval requests, for the terminal of a sidecar and for the commands.
 
-import type { Approval, Question } from '../../core/approval/approval.ts';
+import type { Approval, Question } from '../../core/approvals/approval.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../runtime/printable.ts';

@@ -1,6 +1,6 @@
 // `approvals`, `approve` and `deny`.
 
-import type { PersonAnswer } from '../../core/approval/approval.ts';
+import type { PersonAnswer } from '../../core/approvals/approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';

@@ -2,7 +2,7 @@
 
 import { type Admin, ROUTES } from '../../admin/admin.ts';
 import { sendAction } from '../../admin/client.ts';
-import { parseApprovals } from '../../core/approval/parse-approval.ts';
+import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import type { Terminal } from '../command/command.ts';

@@ -3,17 +3,17 @@
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
-import type { Captured } from '../../sidecar/capture/captured.ts';
-import { writeHookFolder } from '../../sidecar/capture/hook-folder.ts';
-import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import {
   HOOK_FOLDER_PREFIX,
   hookVariables,
   type TrustVariable,
   trustVariables,
   tunnelVariables,
-} from '../../wire/capture-variables.ts';
-import { withDirectHosts } from '../../wire/forward-proxy.ts';
+} from '../../common/agent-env/capture-variables.ts';
+import { withDirectHosts } from '../../common/agent-env/forward-proxy.ts';
+import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
+import { writeHookFolder } from '../../sidecar/front-ends/capture/hook-folder.ts';
+import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import { findSystemRoots } from './capture-setting.ts';
 
 /** `note` and `warnings` are whole lines, or ''. */

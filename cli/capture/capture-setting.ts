@@ -2,9 +2,9 @@
 
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
+import { ROOT_VARIABLES } from '../../common/agent-env/capture-variables.ts';
 import { oneOf } from '../../runtime/setting-parsers.ts';
-import type { CaptureWish } from '../../sidecar/capture/captured.ts';
-import { ROOT_VARIABLES } from '../../wire/capture-variables.ts';
+import type { CaptureWish } from '../../sidecar/front-ends/capture/captured.ts';
 
 export const CAPTURE = {
   flag: '--capture',

@@ -1,7 +1,7 @@
 // The checks of `doctor --before-install`: problems that make `helm install` with default values fail or hang.
 
 import type { LabelSet } from '../../core/policy/value/selector.ts';
-import { quoted } from '../../core/stop/target-words.ts';
+import { quoted } from '../../core/stops/target-words.ts';
 import type { Check, CheckFinding } from './check.ts';
 import { isOurs, isPart, releaseOf } from './components.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';

@@ -1,11 +1,11 @@
 // Lists and runs all checks of `kubectl flyball doctor`.
 
+import { BYPASS_CHECKS } from './bypass-checks.ts';
 import { causesFirst } from './causes.ts';
 import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
-import { BYPASS_CHECKS } from './past-checks.ts';
 import { POLICY_CHECKS } from './policy-checks.ts';
 import { QUOTA_CHECKS } from './quota-checks.ts';
 import { SIDECAR_CHECKS } from './sidecar-checks.ts';

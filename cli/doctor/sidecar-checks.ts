@@ -1,6 +1,6 @@
 // Checks that sidecars run, are connected, and have the version of the control plane.
 
-import { quoted } from '../../core/stop/target-words.ts';
+import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';

@@ -7,7 +7,7 @@ import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
-import { markGuess, toGuessNote } from '../../core/price/guess-words.ts';
+import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';

@@ -1,19 +1,19 @@
 // `flyball usage`: who spent what, and how much of each budget is used. Both persist across restarts.
 
 import { existsSync } from 'node:fs';
-import { isDone } from '../../core/extra/budget-act.ts';
-import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { isNamed } from '../../core/extra/budget-search.ts';
+import { isDone } from '../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { isNamed } from '../../core/budgets/budget-search.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
-import { createActionId } from '../budget/budget-actions.ts';
-import { describeFailure } from '../budget/budget-words.ts';
-import { actOnFolder } from '../budget/machine-budgets.ts';
+import { isRunning, listUse } from '../../sidecar/state/use-list.ts';
+import { createActionId } from '../budgets/budget-actions.ts';
+import { describeFailure } from '../budgets/budget-words.ts';
+import { actOnFolder } from '../budgets/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { Problem } from '../../runtime/problem.ts';
-import { parsePrices } from '../../sidecar/meter/price-file.ts';
+import { parsePrices } from '../../sidecar/protocol/meter/price-file.ts';
 import { groupModels, type ModelGroup, settingOf } from './litellm-models.ts';
 import type { SourceValue } from './source-value.ts';
 import { type DraftPrice, type Translation, toWritten } from './translation.ts';

@@ -1,7 +1,7 @@
 // `kubectl flyball`: Flyball for people who operate it in a cluster.
 
 import { ADMIN_COMMANDS } from '../admin-commands.ts';
-import { budget } from '../budget/command.ts';
+import { budget } from '../budgets/command.ts';
 import type { Command, Program } from '../command/command.ts';
 import { clusterAudit } from './audit.ts';
 import { clusterBackup } from './backup.ts';

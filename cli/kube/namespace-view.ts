@@ -1,7 +1,7 @@
 // Merges the views of a namespace's sidecars for `kubectl flyball top -n`.
 
 import type { KeyView } from '../../core/view/limit-view.ts';
-import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { topPage } from '../top/top-page.ts';
 import type { AgentRate } from '../top/use-rates.ts';

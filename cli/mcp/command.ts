@@ -1,17 +1,17 @@
 // `flyball mcp`: governs a stdio MCP server, and wraps the servers in the configuration of a client.
 
 import { getView } from '../../admin/view-client.ts';
+import { withoutNoticeSecrets } from '../../common/notices/notice-settings.ts';
 import { isMap } from '../../core/common/plain-value.ts';
+import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
+import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { NO_STATE } from '../command/state-folder.ts';
 import { exitCodeOf, runChild } from '../run/child.ts';
 import { loopbackUrl } from '../run/join.ts';
 import { findRunAddress } from '../serve/run-address.ts';
-import { Relay } from './relay.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
-import { SidecarClient } from './sidecar-client.ts';
 
 /** Settings that apply only if the command starts its own sidecar. */
 const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];

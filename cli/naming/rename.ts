@@ -3,7 +3,7 @@
 import { NAME } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
-import { copyAgentUse } from '../../sidecar/usage-store/agent-use.ts';
+import { copyAgentUse } from '../../sidecar/state/agent-use.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';

@@ -1,9 +1,9 @@
 // The prices that a sidecar of this user would count by, for commands that start none.
 
-import { PriceBook } from '../../core/price/list/price-book.ts';
-import { BUILT_IN, PriceList } from '../../core/price/list/price-list.ts';
-import { readPriceTable } from '../../sidecar/meter/price-file.ts';
-import { readSavedPrices } from '../../sidecar/meter/saved-prices.ts';
+import { PriceBook } from '../../core/prices/list/price-book.ts';
+import { BUILT_IN, PriceList } from '../../core/prices/list/price-list.ts';
+import { readPriceTable } from '../../sidecar/protocol/meter/price-file.ts';
+import { readSavedPrices } from '../../sidecar/protocol/meter/saved-prices.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 
 export type BookSettings = { readonly prices?: string | undefined; readonly state?: string | undefined };

@@ -2,11 +2,11 @@
 
 import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
-import type { DatedPrice, PriceBook } from '../../core/price/list/price-book.ts';
-import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../../core/price/price.ts';
+import type { DatedPrice, PriceBook } from '../../core/prices/list/price-book.ts';
+import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../../core/prices/price.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
-import { type UnpricedModels, versionsFor } from '../../sidecar/meter/prices.ts';
+import { type UnpricedModels, versionsFor } from '../../sidecar/protocol/meter/prices.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';

@@ -1,11 +1,11 @@
 // `flyball prices update [FILE|URL]`: takes new list prices into the state folder.
 
-import type { PriceChange } from '../../core/price/list/draft.ts';
+import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../common/prices/price-settings.ts';
+import { type TakenPrices, takePrices } from '../../common/prices/take-prices.ts';
+import { FullDisk, isOutOfSpace } from '../../common/state-file/full-disk.ts';
+import type { PriceChange } from '../../core/prices/list/draft.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import { readSavedPrices, savedPricesFile, savePrices } from '../../sidecar/meter/saved-prices.ts';
-import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
-import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../wire/prices/price-settings.ts';
-import { type TakenPrices, takePrices } from '../../wire/prices/take-prices.ts';
+import { readSavedPrices, savedPricesFile, savePrices } from '../../sidecar/protocol/meter/saved-prices.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { checkHasState } from '../command/state-folder.ts';
 import { toJsonText } from '../terminal/json.ts';

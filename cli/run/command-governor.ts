@@ -1,26 +1,26 @@
 // Finds the sidecar for the command of `flyball run`: starts one, or joins that of a `flyball serve`.
 
 import { randomBytes } from 'node:crypto';
+import { agentUrl, type ProviderAddress, RUN_ID } from '../../common/agent-env/base-urls.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
-import type { Captured } from '../../sidecar/capture/captured.ts';
-import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
+import type { MemberSettings } from '../../sidecar/front-ends/team/settings.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { Sidecar } from '../../sidecar/sidecar.ts';
-import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
-import { agentUrl, type ProviderAddress, RUN_ID } from '../../wire/base-urls.ts';
-import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
+import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { chooseAgentName } from '../naming/agent-name.ts';
 import { overriddenProviders } from '../serve/environment.ts';
-import { SavedDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
+import { SavedDecisions } from '../serve/saved-decisions.ts';
 import { logOf, podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
-import type { MemberSettings } from '../team/settings.ts';
 import { join } from './join.ts';
 
 /** The sidecar that governs the command, or the problems that prevent it. */
@@ -111,7 +111,7 @@ async function joinSidecar(
   };
   const captured =
     capture &&
-    (await import('../../sidecar/capture/joined-capture.ts')
+    (await import('../../sidecar/front-ends/capture/joined-capture.ts')
       .then(({ openJoinedCapture }) => openJoinedCapture(capture, joined, context))
       .catch(toProblem));
   if (captured instanceof Error) return { kind: 'none', problems: [captured.message] };
@@ -135,7 +135,7 @@ async function joinSidecar(
 
 async function joinTeam(server: URL, wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { settings, terminal } = wish;
-  const { startRelay } = await import('../team/relay.ts');
+  const { startRelay } = await import('../../sidecar/front-ends/team/relay.ts');
   // With a JSON summary a program reads standard error, so no notes are printed.
   const say = (sentence: string): unknown =>
     settings.summary === 'text' && terminal.err(`flyball: ${sentence}\n`);

@@ -1,5 +1,6 @@
 // Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
+import { type ProviderAddress, providerOf, standardProviders } from '../../common/agent-env/base-urls.ts';
 import { CALL_KINDS } from '../../core/call/call.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { selects } from '../../core/policy/plan.ts';
@@ -11,7 +12,6 @@ import { ownServerFlag } from '../../sidecar/protocol/own-server.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');

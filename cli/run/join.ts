@@ -3,19 +3,19 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { getView } from '../../admin/view-client.ts';
-import { isMap } from '../../core/common/plain-value.ts';
-import { isLoopback } from '../../runtime/loopback.ts';
-import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
-import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
-import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import type { AboutView, UsageView } from '../../sidecar/views/own-views.ts';
 import {
   agentUrl,
   type ProviderAddress,
   RUN_ID,
   RUN_PREFIX,
   standardProviders,
-} from '../../wire/base-urls.ts';
+} from '../../common/agent-env/base-urls.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { isLoopback } from '../../runtime/loopback.ts';
+import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
+import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */

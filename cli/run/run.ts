@@ -2,14 +2,15 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { isUsed, type NamedUpstreams, standardProviders } from '../../common/agent-env/base-urls.ts';
+import { setupHintOf } from '../../common/agent-env/clients.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
-import { startCertifier } from '../../sidecar/capture/certifier.ts';
+import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
+import { MEMBER_SETTINGS, memberProblem } from '../../sidecar/front-ends/team/settings.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { isUsed, type NamedUpstreams, standardProviders } from '../../wire/base-urls.ts';
-import { setupHintOf } from '../../wire/clients.ts';
 import { type CommandCapture, captureCommand } from '../capture/capture-command.ts';
 import { CAPTURE, type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
 import { hasOldNode } from '../capture/old-node.ts';
@@ -26,7 +27,6 @@ import {
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
-import { MEMBER_SETTINGS, memberProblem } from '../team/settings.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';

@@ -1,8 +1,6 @@
 // The environment of a governed command. Its base URLs point at the sidecar, and their earlier values become the
 // upstreams.
 
-import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import {
   type AwsDoubt,
   addressOf,
@@ -17,10 +15,12 @@ import {
   usualAddresses,
   usualUrl,
   withLoopback,
-} from '../../wire/base-urls.ts';
-import { knownEnvironments } from '../../wire/container-variables.ts';
-import { proxyVariables, withDirectHosts } from '../../wire/forward-proxy.ts';
-import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
+} from '../../common/agent-env/base-urls.ts';
+import { knownEnvironments } from '../../common/agent-env/container-variables.ts';
+import { proxyVariables, withDirectHosts } from '../../common/agent-env/forward-proxy.ts';
+import { withoutNoticeSecrets } from '../../common/notices/notice-settings.ts';
+import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 
 const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
   ...baseUrlVariables,

@@ -1,11 +1,11 @@
 // Terminal messages about held and denied calls: at most one line a minute for each limit and each restricted tool.
 
 import { limitName } from '../../core/denial/violation.ts';
-import type { LimitedCall } from '../../sidecar/events.ts';
+import type { LimitedCall } from '../../sidecar/call/host-program.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
-import type { SavedDecisions } from './kept-decisions.ts';
+import type { SavedDecisions } from './saved-decisions.ts';
 
 const EVERY_MS = 60_000;
 

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { boolean, port, type SettingParser } from '../../runtime/setting-parsers.ts';
-import type { Sidecar } from '../../sidecar/sidecar.ts';
+import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../command/command.ts';
 import { systemUser } from '../command/system-user.ts';
 

@@ -8,7 +8,7 @@ import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../co
 import { toPrintable } from '../../runtime/printable.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
+import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
 

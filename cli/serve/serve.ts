@@ -1,17 +1,17 @@
 // `flyball serve --policies PATH`: a standalone sidecar for any number of agents.
 
+import { agentUrl, baseUrls, standardProviders } from '../../common/agent-env/base-urls.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
+import { SERVER_SETTINGS, serverProblem } from '../../sidecar/front-ends/team/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import type { Sidecar } from '../../sidecar/sidecar.ts';
-import { agentUrl, baseUrls, standardProviders } from '../../wire/base-urls.ts';
+import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { SERVER_SETTINGS, serverProblem } from '../team/settings.ts';
 import { describePlainUpstreams, grpcEnvironment } from './environment.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';

@@ -1,7 +1,7 @@
 // The usage summary that `run` and `serve` print at their end.
 
 import { oneOf } from '../../runtime/setting-parsers.ts';
-import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { renderUsageTable } from '../terminal/usage-table.ts';
 

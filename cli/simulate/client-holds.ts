@@ -1,7 +1,7 @@
 // How long simulated calls may be held. A decision log does not record the client of a call or its timeout.
 
 import type { Call } from '../../core/call/call.ts';
-import { holdOf } from '../../sidecar/http-proxy/caller.ts';
+import { holdOf } from '../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
 import type { Caller } from './simulated-sidecar.ts';
 

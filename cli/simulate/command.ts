@@ -3,7 +3,7 @@
 import type { Policy } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
-import type { Prices } from '../../sidecar/meter/prices.ts';
+import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';

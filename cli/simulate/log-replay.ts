@@ -10,9 +10,9 @@ import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
 import type { SimulatedUse } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import type { Prices } from '../../sidecar/meter/prices.ts';
-import type { DecisionLine, SettleLine } from '../../sidecar/records/log-line.ts';
-import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
+import type { DecisionLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
+import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
+import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { createClientHolds } from './client-holds.ts';
 import { hasTime } from './observed-log.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';

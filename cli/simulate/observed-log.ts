@@ -4,7 +4,7 @@ import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUse } from '../../core/suggest/observed-call.ts';
 import { UseProfile } from '../../core/suggest/use-profile.ts';
-import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/records/log-line.ts';
+import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 
 /** A log, read to its end. */
 export type ObservedLog = {

@@ -5,7 +5,7 @@ import { ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { GUESS_FIX } from '../../core/price/guess-words.ts';
+import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
 import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';

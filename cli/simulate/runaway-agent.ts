@@ -8,11 +8,11 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { costMicros } from '../../core/price/bill.ts';
-import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
-import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
-import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
-import { type HashedCall, RunawayRules } from '../../core/runaway/runaway-rules.ts';
+import { costMicros } from '../../core/prices/bill.ts';
+import { type AnomalyPlan, planAnomaly } from '../../core/runaways/anomaly-plan.ts';
+import { fingerprintOf } from '../../core/runaways/fingerprint.ts';
+import { QUARANTINE_MS } from '../../core/runaways/quarantine.ts';
+import { type HashedCall, RunawayRules } from '../../core/runaways/runaway-rules.ts';
 import {
   causeOfDenial,
   causeOfField,
@@ -23,7 +23,7 @@ import {
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { longestHoldMs } from '../../sidecar/call/deadline.ts';
-import type { Prices } from '../../sidecar/meter/prices.ts';
+import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { createClientHolds } from './client-holds.ts';
 import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
 

@@ -2,7 +2,7 @@
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { GUESS_FIX, markGuess } from '../../core/price/guess-words.ts';
+import { GUESS_FIX, markGuess } from '../../core/prices/guess-words.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';

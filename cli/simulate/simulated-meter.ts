@@ -9,14 +9,14 @@ import type { Usage } from '../../core/call/usage.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
-import { costMicros as priced } from '../../core/price/bill.ts';
-import { FREE, type Price } from '../../core/price/price.ts';
+import { costMicros as priced } from '../../core/prices/bill.ts';
+import { FREE, type Price } from '../../core/prices/price.ts';
 import type { SimulatedCall, SimulatedUse } from '../../core/simulate/simulated-call.ts';
-import { NO_FACTS } from '../../sidecar/http-proxy/caller.ts';
-import type { MeteredProgress, MeterRequestFacts } from '../../sidecar/meter/meter.ts';
-import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
-import type { Prices } from '../../sidecar/meter/prices.ts';
-import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
+import { NO_FACTS } from '../../sidecar/front-ends/http/caller.ts';
+import type { MeteredProgress, MeterRequestFacts } from '../../sidecar/protocol/meter/meter.ts';
+import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
+import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
+import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 
 /** A call before its decision. */
 export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {

@@ -24,9 +24,9 @@ import {
   type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
 import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
-import type { Prices } from '../../sidecar/meter/prices.ts';
+import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
+import { DECIDER_BOUNDS } from '../../sidecar/start/bounds.ts';
 import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
 
 /** The client of a call: how long the call may be held, and the hash that identifies the client when it retries. */

@@ -2,7 +2,7 @@
 
 import { createClock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import { Prices } from '../../sidecar/meter/prices.ts';
+import { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { readPriceBook } from '../prices/price-book.ts';
 
 const ignore = (): void => undefined;

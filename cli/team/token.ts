@@ -5,8 +5,8 @@ import { CLEAN_ID } from '../../core/call/call.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { count, string } from '../../runtime/setting-parsers.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
+import { toPrivateKey } from '../../sidecar/front-ends/team/pem-files.ts';
 import { type Command, EXIT } from '../command/command.ts';
-import { toPrivateKey } from './pem-files.ts';
 
 const TABLE = {
   key: {

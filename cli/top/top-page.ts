@@ -1,11 +1,11 @@
 // Renders the agents and limits of one sidecar for `top`.
 
 import { toUsd } from '../../core/call/usd.ts';
-import { toGuessNote } from '../../core/price/guess-words.ts';
+import { toGuessNote } from '../../core/prices/guess-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
-import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 import { spendText } from '../terminal/usage-table.ts';

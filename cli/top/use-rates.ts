@@ -1,6 +1,6 @@
 // Computes the call and token rates of agents from successive views of a sidecar.
 
-import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 
 /** The current rates of one agent. */
 export type AgentRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };

@@ -4,7 +4,7 @@ import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { CheaperModel } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import type { Price } from '../price/price.ts';
+import type { Price } from '../prices/price.ts';
 
 /** A `cheaperModels` entry that matches the call's model, with the budget that lists it. */
 export type ModelOffer = CheaperModel & {

@@ -7,6 +7,7 @@
 // 4. Otherwise hold the call, or deny it with a retry time (admission-queue.ts).
 
 import { BucketTable } from '../bucket/bucket-table.ts';
+import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
@@ -17,7 +18,6 @@ import { Engine, NOT_RESERVED, type ReservationId } from '../chain/engine.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
 import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
-import { BudgetEditor } from '../extra/budget-editor.ts';
 import { DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';

@@ -4,7 +4,7 @@ import type { Call } from '../call/call.ts';
 import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
-import { RecentTable } from '../runaway/recent-table.ts';
+import { RecentTable } from '../runaways/recent-table.ts';
 
 /** The start time is kept for at least this many sessions: those that called last, whether denied or not. */
 export const REMEMBERED_SESSIONS = 10_000;

@@ -1,12 +1,12 @@
 // The rows of the Activity view: what people, policies and runaway rules have done.
 
-import type { Approval } from '../approval/approval.ts';
-import { isDone } from '../extra/budget-act.ts';
-import { partsOfRule } from '../extra/budget-name.ts';
-import { valuesOf } from '../extra/budget-search.ts';
-import type { HistoryRecord } from '../extra/write-off.ts';
+import type { Approval } from '../approvals/approval.ts';
+import { isDone } from '../budgets/budget-action.ts';
+import { partsOfRule } from '../budgets/budget-name.ts';
+import { valuesOf } from '../budgets/budget-search.ts';
+import type { HistoryRecord } from '../budgets/write-off.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import type { StopAction } from '../stop/stop-act.ts';
+import type { StopAction } from '../stops/stop-action.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActionRow } from './page-api.ts';
 import type { ActionHistory, PolicyEdit } from './page-source.ts';

@@ -1,7 +1,7 @@
 // Converts a cause of blocking to a line of "Blocked now".
 
-import type { Approval } from '../approval/approval.ts';
-import { partsOfRule } from '../extra/budget-name.ts';
+import type { Approval } from '../approvals/approval.ts';
+import { partsOfRule } from '../budgets/budget-name.ts';
 import {
   type BlockCause,
   groupOfRequest,

@@ -1,12 +1,12 @@
 // Finds what blocks which agents now: stops, open approval requests, and denials that still apply.
 
-import type { Approval } from '../approval/approval.ts';
+import type { Approval } from '../approvals/approval.ts';
+import { partsOfRule } from '../budgets/budget-name.ts';
+import { valuesOf } from '../budgets/budget-search.ts';
 import type { Reason } from '../denial/denial.ts';
-import { partsOfRule } from '../extra/budget-name.ts';
-import { valuesOf } from '../extra/budget-search.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
-import { activeAt, type StopAction } from '../stop/stop-act.ts';
+import { activeAt, type StopAction } from '../stops/stop-action.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';

@@ -1,9 +1,9 @@
 // What the page reads. It is the same for one process and for a control plane.
 
-import type { Approval } from '../approval/approval.ts';
-import type { HistoryRecord } from '../extra/write-off.ts';
+import type { Approval } from '../approvals/approval.ts';
+import type { HistoryRecord } from '../budgets/write-off.ts';
 import type { Stop } from '../policy/stop-rule.ts';
-import type { StopAction } from '../stop/stop-act.ts';
+import type { StopAction } from '../stops/stop-action.ts';
 import type { MostUsed } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 

@@ -1,7 +1,7 @@
 // Sentences for people on why an agent is blocked: what happened, then how to unblock it. Only budgets can be raised
 // here.
 
-import type { Approval } from '../approval/approval.ts';
+import type { Approval } from '../approvals/approval.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import { toWords } from '../denial/amount.ts';

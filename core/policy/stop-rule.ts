@@ -1,4 +1,4 @@
-// The definition of a stop, made by a policy or a person. `core/stop/` enforces it.
+// The definition of a stop, made by a policy or a person. `core/stops/` enforces it.
 
 import type { PolicyName } from '../denial/denial.ts';
 

@@ -17,7 +17,7 @@ import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
-import { denyStopped, findStop } from '../stop/stop.ts';
+import { denyStopped, findStop } from '../stops/stop.ts';
 
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };

@@ -20,7 +20,7 @@ export function readAllowedTimes(decisionLogs: readonly string[], { policy }: Li
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))
     .filter((text) => text !== '')
-    .map((text) => JSON.parse(text) as Line) // As sidecar/records/decision-log.ts writes it.
+    .map((text) => JSON.parse(text) as Line) // As sidecar/observe/records/decision-log.ts writes it.
     .filter(({ event, outcome, reason }) => event === 'decision' && outcome !== 'aborted' && reason === '')
     .filter(({ limits = [] }) => limits.some((limit) => limit.policy === policy))
     .map(({ ts }) => ts)

@@ -2,10 +2,10 @@
 
 import { create } from '@bufbuild/protobuf';
 import type { ApprovalService } from '../../admin/approval-keeper.ts';
-import type { ApprovalVerdict, AskedBudget } from '../../core/approval/approval.ts';
-import { parseQuestion } from '../../core/approval/parse-approval.ts';
-import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { valuesOf } from '../../core/extra/budget-search.ts';
+import type { ApprovalVerdict, AskedBudget } from '../../core/approvals/approval.ts';
+import { parseQuestion } from '../../core/approvals/parse-approval.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { valuesOf } from '../../core/budgets/budget-search.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
 import {
   type ApprovalReply,

@@ -1,12 +1,12 @@
 // Sends each open approval request to a URL, at least once, as CloudEvents 1.0 in JSON.
 
-import type { Approval } from '../../core/approval/approval.ts';
+import type { Approval } from '../../core/approvals/approval.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { postWebhook, type WebhookResult } from '../../runtime/webhook.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import type { EtcdApprovalStore } from './stored-books.ts';
+import type { EtcdApprovalStore } from './etcd-approval-store.ts';
 import type { WebhookSigner } from './webhook-signer.ts';
 
 export type NotifierParts = {

@@ -3,7 +3,7 @@
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
-import { BOOKS } from '../approvals/stored-books.ts';
+import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';

@@ -12,8 +12,8 @@ import {
   isDone,
   parseBudgetAction,
   parseBudgetRecord,
-} from '../../core/extra/budget-act.ts';
-import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/extra/write-off.ts';
+} from '../../core/budgets/budget-action.ts';
+import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/budgets/write-off.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import {

@@ -1,7 +1,7 @@
 // Applies the pending budget changes in the register whose budgets this replica owns.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { partsOfRule } from '../../core/extra/budget-name.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
 import { claimKey } from '../membership/cluster-layout.ts';

@@ -1,11 +1,11 @@
 // Makes known what was lost of budgets with a sidecar: in the log, in the history, and to whoever sends events.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { toGiveBackWords, type WriteOff } from '../../core/extra/write-off.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { toGiveBackWords, type WriteOff } from '../../core/budgets/write-off.ts';
 import type { LostShare } from '../../core/lease/owner/held-share.ts';
-import type { ToCommand } from '../../core/notice/notice.ts';
-import type { BudgetLoss } from '../../core/notice/write-off-notices.ts';
+import type { ToCommand } from '../../core/notices/notice.ts';
+import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { digestOf } from '../../wire/digest.ts';

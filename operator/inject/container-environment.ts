@@ -7,9 +7,9 @@ import {
   type NamedUpstreams,
   type ProviderAddress,
   withLoopback,
-} from '../../wire/base-urls.ts';
-import { setupHintOf } from '../../wire/clients.ts';
-import { CALL_PORT, GRPC_PORT } from '../../wire/ports.ts';
+} from '../../common/agent-env/base-urls.ts';
+import { setupHintOf } from '../../common/agent-env/clients.ts';
+import { CALL_PORT, GRPC_PORT } from '../../common/agent-env/ports.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { namedVariables } from './own-variables.ts';
 import type { Container } from './pod.ts';

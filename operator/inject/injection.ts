@@ -1,7 +1,5 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
-import { UNKNOWN } from '../../core/call/call.ts';
-import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   addressOf,
   isOverriddenUnnamed,
@@ -10,9 +8,11 @@ import {
   type ProviderAddress,
   providersBeside,
   upstreamProblem,
-} from '../../wire/base-urls.ts';
-import { containerVariable } from '../../wire/container-variables.ts';
-import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
+} from '../../common/agent-env/base-urls.ts';
+import { containerVariable } from '../../common/agent-env/container-variables.ts';
+import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { type CapturePlan, captureAdditions, nativeVariables, planCapture, withHooks } from './capture.ts';
 import {
   governedVariables,

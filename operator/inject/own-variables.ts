@@ -1,9 +1,14 @@
 // Reads the base URLs and the proxy that a container had before injection. Prompts and keys must not go to another host
 // afterwards, so a variable whose value cannot be determined is left unchanged.
 
+import {
+  hasSeparateVariables,
+  type ProviderAddress,
+  rootOf,
+  type Variables,
+} from '../../common/agent-env/base-urls.ts';
+import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
-import { hasSeparateVariables, type ProviderAddress, rootOf, type Variables } from '../../wire/base-urls.ts';
-import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
 /** The value of a variable, or a reference to it. */

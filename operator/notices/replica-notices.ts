@@ -1,15 +1,15 @@
 // The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
 
-import type { ToCommand } from '../../core/notice/notice.ts';
-import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
-import type { BudgetLoss } from '../../core/notice/write-off-notices.ts';
-import type { StopAction } from '../../core/stop/stop-act.ts';
+import { observeBudgetUse } from '../../common/notices/notice-metrics.ts';
+import { NoticeSender } from '../../common/notices/notice-sender.ts';
+import { hasReceivers, type NoticeSettings } from '../../common/notices/notice-settings.ts';
+import type { ToCommand } from '../../core/notices/notice.ts';
+import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
+import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
-import { observeBudgetUse } from '../../wire/notices/notice-metrics.ts';
-import { NoticeSender } from '../../wire/notices/notice-sender.ts';
-import { hasReceivers, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import { StopRegister } from '../stops/stop-register.ts';

@@ -7,7 +7,7 @@ import type { PageState, PolicyEdit } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
-import { activeAt } from '../../core/stop/stop-act.ts';
+import { activeAt } from '../../core/stops/stop-action.ts';
 import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';

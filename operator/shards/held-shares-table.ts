@@ -1,9 +1,9 @@
 // Saves what sidecars hold of one shard's budgets, in etcd at /flyball/v1/budgets/shares/SHARD. No limit depends on it:
 // shares are saved as used. It lets the next owner name what is lost with a sidecar that never reports to it.
 
+import { isWhole } from '../../core/budgets/budget-action.ts';
+import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, listOf } from '../../core/common/plain-value.ts';
-import { isWhole } from '../../core/extra/budget-act.ts';
-import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { HeldShare } from '../../core/lease/owner/held-share.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';

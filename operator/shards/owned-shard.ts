@@ -1,7 +1,7 @@
 // One shard at its owner. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar streams.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type BudgetAction, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
@@ -18,7 +18,7 @@ import { warnOfLaterUse } from '../../runtime/clock-watch.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import { onceATurn } from '../once-a-turn.ts';
+import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { HeldSharesTable } from './held-shares-table.ts';
 import { type Ownership, UseTable } from './use-table.ts';

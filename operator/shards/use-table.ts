@@ -3,8 +3,8 @@
 
 import { createHash } from 'node:crypto';
 import { isSetBack } from '../../core/bucket/budget-period.ts';
+import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
-import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';

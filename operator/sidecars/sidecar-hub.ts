@@ -1,11 +1,12 @@
 // All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
 import type { ApprovalService } from '../../admin/approval-keeper.ts';
+import { compressPrices, type PriceUpdate } from '../../common/prices/price-update.ts';
 import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
-import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
-import type { Quarantine } from '../../core/runaway/quarantine.ts';
-import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
+import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
+import type { Quarantine } from '../../core/runaways/quarantine.ts';
+import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
@@ -13,7 +14,6 @@ import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
-import { compressPrices, type PriceUpdate } from '../../wire/prices/price-update.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';

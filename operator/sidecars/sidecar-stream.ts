@@ -6,8 +6,8 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
-import { NOTICED_RULES, type RunawayReport } from '../../core/notice/runaway-notices.ts';
-import { type Quarantine, RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
+import { NOTICED_RULES, type RunawayReport } from '../../core/notices/runaway-notices.ts';
+import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import {
   type ConnectRequest,

@@ -1,8 +1,8 @@
 // Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
 // stops.
 
-import { type Quarantine, toQuarantineAction } from '../../core/runaway/quarantine.ts';
-import { activeAt, isSameTarget } from '../../core/stop/stop-act.ts';
+import { type Quarantine, toQuarantineAction } from '../../core/runaways/quarantine.ts';
+import { activeAt, isSameTarget } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';

@@ -3,8 +3,8 @@
 // Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
 // stop hold everywhere without etcd. It writes the stop as soon as there is room.
 
-import { activeAt, applyAction, isSameTarget, type StopAction } from '../../core/stop/stop-act.ts';
-import { NO_STOPS, type StopList } from '../../core/stop/stop-list.ts';
+import { activeAt, applyAction, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
+import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { Store } from '../store/store.ts';

@@ -12,8 +12,8 @@ import {
   parseAction,
   type StopAction,
   toActionData,
-} from '../../core/stop/stop-act.ts';
-import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stop/stop-list.ts';
+} from '../../core/stops/stop-action.ts';
+import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';

@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3';
-import { onceATurn } from '../once-a-turn.ts';
+import { onceATurn } from '../once-per-tick.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
 import type { Reading, StoreEntry } from './store.ts';

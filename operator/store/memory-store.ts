@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { onceATurn } from '../once-a-turn.ts';
+import { onceATurn } from '../once-per-tick.ts';
 import {
   MAX_WRITE_BYTES,
   MAX_WRITE_CHANGES,

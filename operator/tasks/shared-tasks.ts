@@ -1,6 +1,6 @@
 // The tasks of all namespaces, in the store of the control plane. Every replica serves all of them.
 
-import { retentionOf, type Task } from '../../core/task/task.ts';
+import { retentionOf, type Task } from '../../core/tasks/task.ts';
 import {
   fits,
   fitsShare,
@@ -10,7 +10,7 @@ import {
   newest,
   type StoreSize,
   type TaskStore,
-} from '../../core/task/task-store.ts';
+} from '../../core/tasks/task-store.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { MAX_WRITE_CHANGES, type Store, type StoreChange, type WriteCondition } from '../store/store.ts';

@@ -3,9 +3,9 @@
 //   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the size of its result (negative once deleted), a space, its JSON
 //   /flyball/v1/task-results/NAMESPACE/CALLER/ID   the body of its result in base64
 
-import { parseTask } from '../../core/task/parse-task.ts';
-import type { Task, TaskKey } from '../../core/task/task.ts';
-import type { StoredTask } from '../../core/task/task-store.ts';
+import { parseTask } from '../../core/tasks/parse-task.ts';
+import type { Task, TaskKey } from '../../core/tasks/task.ts';
+import type { StoredTask } from '../../core/tasks/task-store.ts';
 import { KEY_PREFIX, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const TASKS_PREFIX = `${KEY_PREFIX}v1/tasks/`;

@@ -1,9 +1,9 @@
 // Serves a sidecar's requests to the task store. The namespace always comes from the stream, never from the request.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { parseTask } from '../../core/task/parse-task.ts';
-import { CALLER_ID, TASK_ID, type TaskKey } from '../../core/task/task.ts';
-import type { StoredTask, TaskStore } from '../../core/task/task-store.ts';
+import { parseTask } from '../../core/tasks/parse-task.ts';
+import { CALLER_ID, TASK_ID, type TaskKey } from '../../core/tasks/task.ts';
+import type { StoredTask, TaskStore } from '../../core/tasks/task-store.ts';
 import {
   type PutTask,
   type TaskStoreReply,

@@ -2,9 +2,9 @@
 
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../core/page/page-api.ts';
-import { ActionDialog } from './acts/act-dialog.tsx';
-import { Message } from './acts/message.tsx';
-import { SignInView } from './acts/sign-in.tsx';
+import { ActionDialog } from './actions/action-dialog.tsx';
+import { Message } from './actions/message.tsx';
+import { SignInView } from './actions/sign-in.tsx';
 import { address } from './data/address.ts';
 import { setClock } from './data/clock.ts';
 import { FAST_MS, type Polled, usePolled } from './data/polled.ts';

@@ -9,9 +9,9 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PageAccess } from './access.ts';
 import type { Acting } from './acting.ts';
-import { answer, undoAnswers } from './answer-acts.ts';
+import { answer, undoAnswers } from './answer-actions.ts';
 import { AsyncCache } from './async-cache.ts';
-import { allowMore, takeBack } from './budget-acts.ts';
+import { allowMore, takeBack } from './budget-actions.ts';
 import {
   type Body,
   parseAgent,
@@ -26,7 +26,7 @@ import {
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
-import { resume, stop, undoStop } from './stop-acts.ts';
+import { resume, stop, undoStop } from './stop-actions.ts';
 import { parseUndoToken } from './undo-token.ts';
 
 const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;

@@ -1,9 +1,9 @@
 // The token that undoes an act. It grants no right: its sender needs the right for the undo itself. Any replica can
 // read it.
 
+import { ACTION_ID } from '../../core/budgets/budget-action.ts';
+import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import { ACTION_ID } from '../../core/extra/budget-act.ts';
-import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { Problem } from '../../runtime/problem.ts';
 

@@ -7,8 +7,8 @@ import type { Plugin } from 'rolldown';
 export const LATE_MODULES = {
   cel: '@marcbachmann/cel-js',
   pino: 'pino',
-  'published-prices': 'core/price/list/published-data.ts',
-  'overlay-prices': 'core/price/list/overlay-data.ts',
+  'published-prices': 'core/prices/list/published-data.ts',
+  'overlay-prices': 'core/prices/list/overlay-data.ts',
 };
 
 /** By the text with which the sources import it, the entry of a late module. A file is imported from its own folder. */

@@ -17,7 +17,7 @@ export const MAIN = 'dist/bundle/main.js';
 const ENTRIES = {
   main: join(ROOT, 'cli/main.ts'),
   'policy-process': join(ROOT, 'cli/policy-process/main.ts'),
-  'certificate-process': join(ROOT, 'sidecar/capture/certificate-process.ts'),
+  'certificate-process': join(ROOT, 'sidecar/front-ends/capture/certificate-process.ts'),
 };
 
 /** For rolldown's `build`: replaces `folder`. */

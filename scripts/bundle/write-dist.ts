@@ -33,7 +33,7 @@ export async function writeDist(
   for (const file of program.output) if (file.type === 'chunk') id.update(file.fileName).update(file.code);
   writeFileSync(join(unfinished, BUILD_ID_FILE), id.digest('hex'));
   const launchers = await build(launcherBundles(unfinished));
-  cpSync(join(import.meta.dirname, '../../sidecar/capture/hooks'), join(unfinished, 'hooks'), {
+  cpSync(join(import.meta.dirname, '../../sidecar/front-ends/capture/hooks'), join(unfinished, 'hooks'), {
     recursive: true,
   });
   const page = await build(pageBundle(root));

@@ -7,12 +7,17 @@ import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Governor } from '../call/governor.ts';
-import { NO_FACTS } from '../http-proxy/caller.ts';
-import type { CallEnd, CallRelay, ForwardedCall } from '../http-proxy/forwarded-call.ts';
-import type { ToolHead } from '../http-proxy/tool-protocol.ts';
-import { type OutgoingRequest, type ResponseHandler, sendAfter, type Transfer } from '../http1/dispatcher.ts';
-import { fieldValue, withoutFields } from '../http1/fields.ts';
+import { NO_FACTS } from '../front-ends/http/caller.ts';
+import type { CallEnd, CallRelay, ForwardedCall } from '../front-ends/http/forwarded-call.ts';
+import type { ToolHead } from '../front-ends/http/tool-protocol.ts';
 import { taskCallerOf } from '../tasks/task-caller.ts';
+import {
+  type OutgoingRequest,
+  type ResponseHandler,
+  sendAfter,
+  type Transfer,
+} from '../transport/http1/dispatcher.ts';
+import { fieldValue, withoutFields } from '../transport/http1/fields.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { type A2aNews, isActive, isTerminal, NewsReader } from './answer.ts';
 import type { Delegations, OpenDelegation } from './delegations.ts';

@@ -2,11 +2,11 @@
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { ResponseHead } from '../http1/head.ts';
 import { KeySearch } from '../protocol/json/key-search.ts';
 import { SseEvents } from '../protocol/read-answer/sse-events.ts';
-import { isEventStream } from '../response/edited-response.ts';
+import { isEventStream } from '../protocol/response/edited-response.ts';
 import { MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
+import type { ResponseHead } from '../transport/http1/head.ts';
 import { toId } from './request.ts';
 
 /** The states in the spelling of 0.3. */

@@ -8,11 +8,11 @@ import { hashString } from '../../core/common/hash-string.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { unavailable } from '../../core/decide/deny.ts';
-import { RecentTable } from '../../core/runaway/recent-table.ts';
-import { createTask, retentionOf, type Task, type TaskKey } from '../../core/task/task.ts';
+import { RecentTable } from '../../core/runaways/recent-table.ts';
+import { createTask, retentionOf, type Task, type TaskKey } from '../../core/tasks/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { denial } from '../call/denials.ts';
-import type { FindDelegation } from '../http-proxy/caller.ts';
+import type { FindDelegation } from '../front-ends/http/caller.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 
 /** The delegation of one message. */

@@ -10,10 +10,10 @@ import type {
   ToolMessage,
   ToolProtocol,
   ToolRequest,
-} from '../http-proxy/tool-protocol.ts';
+} from '../front-ends/http/tool-protocol.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
-import { RPC_UNRUN_CODES, UnrunRequests } from '../response/unrun-requests.ts';
+import { RPC_UNRUN_CODES, UnrunRequests } from '../protocol/response/unrun-requests.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import { type RelayContext, toRelay } from './agent-relay.ts';

@@ -12,13 +12,13 @@ import {
   type TaskEnding,
   type TaskPlan,
   WORKER_LOST,
-} from '../../core/task/task.ts';
-import type { StoredTask } from '../../core/task/task-store.ts';
-import { pollIntervalMs } from '../../core/task/task-text.ts';
-import { NO_BYTES } from '../http1/body-piece.ts';
-import type { Dispatcher, OutgoingRequest } from '../http1/dispatcher.ts';
-import { withoutFields } from '../http1/fields.ts';
+} from '../../core/tasks/task.ts';
+import type { StoredTask } from '../../core/tasks/task-store.ts';
+import { pollIntervalMs } from '../../core/tasks/task-text.ts';
 import type { OpenTask, Tasks } from '../tasks/tasks.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
+import type { Dispatcher, OutgoingRequest } from '../transport/http1/dispatcher.ts';
+import { withoutFields } from '../transport/http1/fields.ts';
 import { type A2aNews, isTerminal, NewsReader, type RemoteState } from './answer.ts';
 import type { A2aRequest } from './request.ts';
 

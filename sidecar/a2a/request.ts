@@ -5,13 +5,13 @@ import { toBackpressure } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, httpStatusOf } from '../../core/denial/deny-class.ts';
 import { toMessage } from '../../core/denial/message.ts';
-import { ToolEndpoints } from '../http-proxy/tool-protocol.ts';
-import { fieldValue } from '../http1/fields.ts';
-import type { RequestHead } from '../http1/head.ts';
+import { ToolEndpoints } from '../front-ends/http/tool-protocol.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
 import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
 import { renderDenial } from '../protocol/render-denial.ts';
+import { fieldValue } from '../transport/http1/fields.ts';
+import type { RequestHead } from '../transport/http1/head.ts';
 
 /**
  * - send: a message, with or without a stream. Only this makes the agent work.

@@ -1,6 +1,6 @@
 // The rules that are active in this process: one immutable value for the policies, and the stops beside it.
 
-import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
+import { type ApprovalRule, approvalRulesOf } from '../../core/approvals/approval-rules.ts';
 import type { Call } from '../../core/call/call.ts';
 import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -8,9 +8,9 @@ import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
 import type { PolicySet } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
-import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
-import { denyStopped, findStop } from '../../core/stop/stop.ts';
-import { activeAt } from '../../core/stop/stop-act.ts';
+import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
+import { denyStopped, findStop } from '../../core/stops/stop.ts';
+import { activeAt } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
 /** What the policies of one revision say about the agents of this process. */

@@ -7,7 +7,7 @@
 import type { Preview } from '../../core/decide/decision.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { Fields } from '../http1/fields.ts';
+import type { Fields } from '../transport/http1/fields.ts';
 import type {
   AdmissionStep,
   AdmittedContent,

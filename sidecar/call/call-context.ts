@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Workload } from '../identity/identity.ts';
-import type { ToolMeter } from '../meter/tool-meter.ts';
+import type { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';
 import type { CallTracing } from './call-tracing.ts';
 import type { Governor } from './governor.ts';

@@ -6,7 +6,7 @@ import type { Usage } from '../../core/call/usage.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial, Reason } from '../../core/denial/denial.ts';
-import type { EstimateError } from '../meter/meter.ts';
+import type { EstimateError } from '../protocol/meter/meter.ts';
 import type { Waited } from './waited.ts';
 
 /** One decision, reported once per call. */

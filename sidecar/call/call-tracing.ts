@@ -1,6 +1,6 @@
 // The tracing port for front ends: finds the trace of a call and propagates it upstream. `otlp/` makes the spans.
 
-import type { Fields } from '../http1/fields.ts';
+import type { Fields } from '../transport/http1/fields.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /** The trace context of one request. Its calls carry it as `trace`. */

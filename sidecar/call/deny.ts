@@ -4,7 +4,7 @@ import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
-import { GUESS_FIX } from '../../core/price/guess-words.ts';
+import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 

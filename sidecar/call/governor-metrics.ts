@@ -4,8 +4,8 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { TRUSTS } from '../../core/key/key.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
-import type { Metrics } from '../metrics.ts';
 import type { Governor } from './governor.ts';
+import type { Metrics } from './metrics.ts';
 
 /** Connects the gauges to this governor. `runaways`: the calls that are held before they reach the governor. */
 export function observeGovernor(

@@ -4,6 +4,7 @@
 // in waiting-calls.ts, saving in use-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import { LEARNED, NO_COST } from '../../core/call/cost.ts';
 import type { Delegation } from '../../core/call/delegation.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
@@ -12,7 +13,6 @@ import type { ReservationId } from '../../core/chain/engine.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import { type FinalDecision, isFinal, type Preview } from '../../core/decide/decision.ts';
 import { bucketIdOf, toPayerCall } from '../../core/decide/payer-call.ts';
-import { type BudgetAction, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';

@@ -1,8 +1,8 @@
 // Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
 import { type ApprovalService, subjectOf } from '../../admin/approval-keeper.ts';
-import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
-import { MAX_OPEN } from '../../core/approval/approval-list.ts';
+import type { ApprovalVerdict, Question } from '../../core/approvals/approval.ts';
+import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';

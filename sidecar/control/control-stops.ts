@@ -2,11 +2,11 @@
 // restarts.
 
 import { join } from 'node:path';
-import type { StopAction } from '../../core/stop/stop-act.ts';
-import { parseStopList } from '../../core/stop/stop-list.ts';
+import { SavedFile } from '../../common/state-file/saved-file.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
+import { parseStopList } from '../../core/stops/stop-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { SavedFile } from '../state-file/kept-file.ts';
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAction[]) => void;

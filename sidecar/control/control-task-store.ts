@@ -1,14 +1,14 @@
 // Stores a sidecar's tasks in the control plane. Any replica can serve the requests.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import { parseTask } from '../../core/task/parse-task.ts';
-import type { Task, TaskKey } from '../../core/task/task.ts';
+import { parseTask } from '../../core/tasks/parse-task.ts';
+import type { Task, TaskKey } from '../../core/tasks/task.ts';
 import {
   type DueQuery,
   MAX_SHARED_BODY_BYTES,
   type StoredTask,
   type TaskStore,
-} from '../../core/task/task-store.ts';
+} from '../../core/tasks/task-store.ts';
 import type { TaskStoreReply, TaskStoreRequestSchema } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';

@@ -1,7 +1,7 @@
 // Finds which subagent of a session makes a call, from the headers in which clients name their subagents.
 
 import type { Subagent } from '../../core/call/call.ts';
-import { RecentTable } from '../../core/runaway/recent-table.ts';
+import { RecentTable } from '../../core/runaways/recent-table.ts';
 import { cleanId } from './identity.ts';
 
 /**

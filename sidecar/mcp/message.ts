@@ -4,11 +4,11 @@
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Steps } from '../../runtime/slices.ts';
-import { type Fields, fieldValue } from '../http1/fields.ts';
 import { foldKey, type JsonBody, readJson } from '../protocol/http/json-body.ts';
 import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { rawJSON } from '../protocol/json/json.ts';
 import { STEP_BYTES } from '../protocol/json/json-outline.ts';
+import { type Fields, fieldValue } from '../transport/http1/fields.ts';
 
 export type McpMessage = {
   /** The id of a request; undefined for notifications and responses, which get no reply. */

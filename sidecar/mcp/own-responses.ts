@@ -13,7 +13,7 @@ import { parseJson } from '../protocol/json/json.ts';
 import { JsonKeyTable } from '../protocol/json/json-keys.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
-import { RPC_UNRUN_CODES } from '../response/unrun-requests.ts';
+import { RPC_UNRUN_CODES } from '../protocol/response/unrun-requests.ts';
 import type { McpBody } from './message.ts';
 
 /**

@@ -6,7 +6,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import { holdBoundMs, personWaitBoundMs } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
-import { type HoldTerms, NO_FACTS } from '../http-proxy/caller.ts';
+import { type HoldTerms, NO_FACTS } from '../front-ends/http/caller.ts';
 import {
   type ToolBody,
   ToolEndpoints,
@@ -14,13 +14,13 @@ import {
   type ToolMessage,
   type ToolProtocol,
   type ToolRequest,
-} from '../http-proxy/tool-protocol.ts';
-import { fieldValue } from '../http1/fields.ts';
+} from '../front-ends/http/tool-protocol.ts';
+import type { OwnRoutes } from '../observe/views/own-views.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId } from '../protocol/http/json-rpc.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
-import { UnrunRequests } from '../response/unrun-requests.ts';
-import type { OwnRoutes } from '../views/own-views.ts';
+import { UnrunRequests } from '../protocol/response/unrun-requests.ts';
+import { fieldValue } from '../transport/http1/fields.ts';
 import {
   acceptsEvents,
   contradictsBody,

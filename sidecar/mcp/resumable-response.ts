@@ -2,19 +2,19 @@
 // revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's requests, and closes a
 // stream that stays open. Only the message that answers the call is kept.
 
-import { NO_BYTES } from '../http1/body-piece.ts';
-import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
-import type { RequestHead } from '../http1/head.ts';
-import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import { answersTo, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
-import { isEventStream, MessageStream } from '../response/edited-response.ts';
+import { isEventStream, MessageStream } from '../protocol/response/edited-response.ts';
 import { type BufferedResponse, MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
 import { toNotTaken } from '../tasks/task-protocol.ts';
 import type { SendRequest, TaskOutcome } from '../tasks/task-request.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
+import { type Fields, fieldValue, withoutFields } from '../transport/http1/fields.ts';
+import type { RequestHead } from '../transport/http1/head.ts';
+import type { ResponseWriter, WholeResponse } from '../transport/http1/request-handler.ts';
 import { type JsonMap, mapAt } from './message.ts';
 
 /** The call whose response may have to be resumed. */

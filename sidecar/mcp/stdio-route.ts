@@ -8,9 +8,9 @@
 //   `reservation-id` with them.
 
 import { NAME } from '../../runtime/name-parsers.ts';
-import { NO_BYTES } from '../http1/body-piece.ts';
-import type { Dispatcher, ResponseHandler } from '../http1/dispatcher.ts';
-import { NO_FIELDS } from '../http1/fields.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
+import type { Dispatcher, ResponseHandler } from '../transport/http1/dispatcher.ts';
+import { NO_FIELDS } from '../transport/http1/fields.ts';
 import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';

@@ -3,16 +3,14 @@
 
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { listOf } from '../../core/common/plain-value.ts';
-import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/task/task.ts';
-import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/task/task-text.ts';
+import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/tasks/task.ts';
+import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/tasks/task-text.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { fieldValue } from '../http1/fields.ts';
-import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import type { RpcId } from '../protocol/http/json-rpc.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import { toJsonResponse } from '../response/send-response.ts';
+import { toJsonResponse } from '../protocol/response/send-response.ts';
 import { TaskProblem } from '../tasks/task-problem.ts';
 import {
   type IncomingCall,
@@ -23,6 +21,8 @@ import {
 } from '../tasks/task-protocol.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
 import type { Tasks } from '../tasks/tasks.ts';
+import { fieldValue } from '../transport/http1/fields.ts';
+import type { Messages } from '../transport/http1/request-handler.ts';
 import {
   acceptsEvents,
   contradictsBody,

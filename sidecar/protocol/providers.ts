@@ -17,11 +17,11 @@
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
 //    - `PROVIDER_NAMES` in core/policy/rules/text-rules.ts, which reports a name in the wrong case
 //    - its row in docs/providers.md
-//    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
+//    - its rate limit headers, if it has its own, in sidecar/steps/adaptive/target-answer.ts
 //    - its routes in scripts/sdk-routes.ts, for docs/routes.md
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
-import { GOOGLE_ENDING, type ProviderAddress } from '../../wire/base-urls.ts';
+import { GOOGLE_ENDING, type ProviderAddress } from '../../common/agent-env/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
 import { azure } from './azure/protocol.ts';

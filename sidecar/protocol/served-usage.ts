@@ -1,7 +1,7 @@
 // Merges an answer's usage with its other fields and its headers that affect the price.
 
 import type { Usage } from '../../core/call/usage.ts';
-import { detached, type Fields } from '../http1/fields.ts';
+import { detached, type Fields } from '../transport/http1/fields.ts';
 import { BEDROCK_TIER_HEADERS, toTier } from './tier.ts';
 
 /**

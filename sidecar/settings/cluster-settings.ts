@@ -1,16 +1,16 @@
 // Prices and user keys. In a cluster the control plane sends them, because a pod that chose its own could make its
 // calls free or act as any user.
 
+import type { PriceUpdate } from '../../common/prices/price-update.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { PriceTable } from '../../core/price/price-table.ts';
+import type { PriceTable } from '../../core/prices/price-table.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import type { PriceUpdate } from '../../wire/prices/price-update.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
-import { openPrices, type PriceContext, type PriceParts } from '../meter/open-prices.ts';
-import { parsePrices } from '../meter/price-file.ts';
-import type { Prices } from '../meter/prices.ts';
+import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
+import { parsePrices } from '../protocol/meter/price-file.ts';
+import type { Prices } from '../protocol/meter/prices.ts';
 import type { SentSettings } from './sent-settings.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 

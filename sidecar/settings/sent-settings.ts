@@ -1,8 +1,8 @@
 // The settings that a control plane sends to its sidecars, as text. They persist across restarts, as its policies do.
 
 import { join } from 'node:path';
+import { SavedFile } from '../../common/state-file/saved-file.ts';
 import type { Log } from '../../runtime/log.ts';
-import { SavedFile } from '../state-file/kept-file.ts';
 
 export class SentSettings {
   readonly #log: Log;

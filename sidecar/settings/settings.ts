@@ -1,5 +1,9 @@
 // The settings of a sidecar. The parser, `--help` and docs/settings.md are all made from this table.
 
+import { CALL_SETTINGS } from '../../common/agent-env/call-settings.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
+import { NOTICE_SETTINGS } from '../../common/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../../common/prices/price-settings.ts';
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
@@ -17,12 +21,8 @@ import {
 } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { webhookKeys } from '../../runtime/webhook-keys.ts';
-import { CALL_SETTINGS } from '../../wire/call-settings.ts';
-import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
-import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
-import { PRICE_SETTINGS } from '../../wire/prices/price-settings.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
-import { UNPRICED_MODELS } from '../meter/prices.ts';
+import { UNPRICED_MODELS } from '../protocol/meter/prices.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { controlUrls } from './control-addresses.ts';
 

@@ -10,7 +10,7 @@ import { jointCalls } from './joint-calls.ts';
 import { ownLimits, payerLimits } from './limits.ts';
 import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
 import type { RunawayWatch } from './runaways/runaway-watch.ts';
-import { sessionsAndStops } from './stops.ts';
+import { sessionsAndStops } from './stops/stop-step.ts';
 
 export type StepParts = {
   readonly governor: Governor;

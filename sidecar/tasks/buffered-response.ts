@@ -1,9 +1,9 @@
 // A response that is written to memory, so that its call needs no connection.
 
 import type { CapacityShare } from '../../core/common/member-share.ts';
-import { NO_BYTES } from '../http1/body-piece.ts';
-import { type Fields, NO_FIELDS } from '../http1/fields.ts';
-import type { ResponseWriter } from '../http1/request-handler.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
+import { type Fields, NO_FIELDS } from '../transport/http1/fields.ts';
+import type { ResponseWriter } from '../transport/http1/request-handler.ts';
 
 export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 

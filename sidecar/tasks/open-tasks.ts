@@ -1,8 +1,8 @@
 // Sets up the tasks of one sidecar: their store, webhooks and periodic sweep.
 
 import { randomUUID } from 'node:crypto';
-import type { WorkerId } from '../../core/task/task.ts';
-import { SWEEP_MS, type TaskStore } from '../../core/task/task-store.ts';
+import type { WorkerId } from '../../core/tasks/task.ts';
+import { SWEEP_MS, type TaskStore } from '../../core/tasks/task-store.ts';
 import { CLOSE_GRACE_MS, type Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';

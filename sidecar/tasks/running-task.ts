@@ -1,12 +1,12 @@
 // A task that this process runs, from its first write until its end is stored. The caller gets the tool's response if
 // that comes in time, and otherwise the task.
 
-import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
-import type { StoredTask } from '../../core/task/task-store.ts';
+import { end, isOpen, type ResultHead, renew, type Task } from '../../core/tasks/task.ts';
+import type { StoredTask } from '../../core/tasks/task-store.ts';
 import type { DenialOf } from '../call/open-calls.ts';
-import { fieldValue } from '../http1/fields.ts';
-import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
-import { sendResponse } from '../response/send-response.ts';
+import { sendResponse } from '../protocol/response/send-response.ts';
+import { fieldValue } from '../transport/http1/fields.ts';
+import type { Messages, ResponseWriter, WholeResponse } from '../transport/http1/request-handler.ts';
 import type { BufferedResponse } from './buffered-response.ts';
 import type { TaskRecords } from './store/task-records.ts';
 import { TaskCall, type TaskCallContext } from './task-call.ts';

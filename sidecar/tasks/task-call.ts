@@ -3,11 +3,11 @@
 import { type CapacityShare, SharedCapacity } from '../../core/common/member-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
-import type { OpenState } from '../../core/task/task.ts';
+import type { OpenState } from '../../core/tasks/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
-import { IncomingBody } from '../http1/incoming-body.ts';
-import type { Messages } from '../http1/request-handler.ts';
+import { IncomingBody } from '../transport/http1/incoming-body.ts';
+import type { Messages } from '../transport/http1/request-handler.ts';
 import { BufferedResponse, type ResponseListener } from './buffered-response.ts';
 import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 

@@ -2,11 +2,11 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
-import { fieldValue, withoutFields } from '../http1/fields.ts';
-import type { RequestHead } from '../http1/head.ts';
-import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import type { MessageEdit } from '../response/edited-response.ts';
+import type { MessageEdit } from '../protocol/response/edited-response.ts';
+import { fieldValue, withoutFields } from '../transport/http1/fields.ts';
+import type { RequestHead } from '../transport/http1/head.ts';
+import type { Messages, WholeResponse } from '../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { TaskOutcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';

@@ -2,14 +2,14 @@
 
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { fieldText, fieldValue } from '../http1/fields.ts';
-import type { IncomingBody } from '../http1/incoming-body.ts';
-import type { Messages } from '../http1/request-handler.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { EditedResponse } from '../response/edited-response.ts';
-import { sendResponse } from '../response/send-response.ts';
+import { EditedResponse } from '../protocol/response/edited-response.ts';
+import { sendResponse } from '../protocol/response/send-response.ts';
+import { fieldText, fieldValue } from '../transport/http1/fields.ts';
+import type { IncomingBody } from '../transport/http1/incoming-body.ts';
+import type { Messages } from '../transport/http1/request-handler.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { MAX_RESULT_BYTES } from './buffered-response.ts';
 import { httpTasks } from './http/protocol.ts';

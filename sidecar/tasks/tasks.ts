@@ -13,15 +13,15 @@ import {
   type TaskKey,
   type TaskPlan,
   WORKER_LOST,
-} from '../../core/task/task.ts';
-import type { StoredTask } from '../../core/task/task-store.ts';
-import { toStatusMessage } from '../../core/task/task-text.ts';
+} from '../../core/tasks/task.ts';
+import type { StoredTask } from '../../core/tasks/task-store.ts';
+import { toStatusMessage } from '../../core/tasks/task-text.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { DenialOf } from '../call/open-calls.ts';
-import type { Messages } from '../http1/request-handler.ts';
-import { sendResponse } from '../response/send-response.ts';
+import { sendResponse } from '../protocol/response/send-response.ts';
+import type { Messages } from '../transport/http1/request-handler.ts';
 import { RunningTask, type UnstoredEnd } from './running-task.ts';
 import type { TaskRecords, TaskRecordsContext } from './store/task-records.ts';
 import { SHUTTING_DOWN } from './task-call.ts';

@@ -1,8 +1,8 @@
 // Sends a webhook when a task ends, at least once: CloudEvents 1.0 in JSON, signed by Standard Webhooks 1.0. If a
 // sidecar dies, any sidecar that allows the URL takes over.
 
-import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/task/task.ts';
-import type { StoredTask } from '../../core/task/task-store.ts';
+import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/tasks/task.ts';
+import type { StoredTask } from '../../core/tasks/task-store.ts';
 import type { Secret } from '../../runtime/secret.ts';
 import { postWebhook, signWebhook, type WebhookResult } from '../../runtime/webhook.ts';
 import type { TaskRecordsContext } from './store/task-records.ts';

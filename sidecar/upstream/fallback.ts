@@ -1,6 +1,11 @@
 // Sends a request in a second form if the upstream rejects the first one. The handler sees only one response.
 
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import type {
+  Dispatcher,
+  OutgoingRequest,
+  ResponseHandler,
+  Transfer,
+} from '../transport/http1/dispatcher.ts';
 
 /** The statuses with which servers reject an unknown field. */
 export const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);

@@ -1,18 +1,18 @@
 // A dispatcher for a provider whose API key the sidecar holds. It replaces the client's placeholder with the key, and
 // masks the key in the response.
 
-import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
-import { NO_BYTES } from '../http1/body-piece.ts';
+import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
+import type { Service } from '../protocol/protocol.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type {
   Dispatcher,
   OutgoingRequest,
   ResponseHandler,
   Switched,
   Transfer,
-} from '../http1/dispatcher.ts';
-import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
-import type { ResponseHead } from '../http1/head.ts';
-import type { Service } from '../protocol/protocol.ts';
+} from '../transport/http1/dispatcher.ts';
+import { type Fields, fieldValue, withoutFields } from '../transport/http1/fields.ts';
+import type { ResponseHead } from '../transport/http1/head.ts';
 import type { ProviderKey } from './provider-key.ts';
 import { UnsentError } from './upstream-error.ts';
 

@@ -3,9 +3,9 @@
 
 import { BlockList, isIP } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
-import type { PoolOptions } from '../http1/connection-pool.ts';
-import { secureContextOf } from '../http1/connector.ts';
-import type { Dispatcher } from '../http1/dispatcher.ts';
+import type { PoolOptions } from '../transport/http1/connection-pool.ts';
+import { secureContextOf } from '../transport/http1/connector.ts';
+import type { Dispatcher } from '../transport/http1/dispatcher.ts';
 import { UndiciTransfer } from './undici-transfer.ts';
 
 /** The proxy for each upstream scheme ('' for none), and the hosts that bypass the proxy. */

@@ -1,8 +1,8 @@
 // Upstreams that exist only in the sidecar. They stand in for a tool or a server that the client runs itself.
 
-import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
-import { IncomingBody } from '../http1/incoming-body.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../transport/http1/dispatcher.ts';
+import { IncomingBody } from '../transport/http1/incoming-body.ts';
 import type { OwnTarget, UpstreamTarget } from './target.ts';
 import type { Upstream } from './upstream.ts';
 

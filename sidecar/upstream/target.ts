@@ -1,8 +1,6 @@
 // Parses a request path into its run, agent and upstream. Ambiguous paths are rejected: if the sidecar and the upstream
 // read a path differently, a call could bypass a limit or a restriction.
 
-import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
-import { NAME } from '../../runtime/name-parsers.ts';
 import {
   GOOGLE_ENDING,
   type LooseUrls,
@@ -10,7 +8,9 @@ import {
   providerOf,
   RUN_ID,
   RUN_PREFIX,
-} from '../../wire/base-urls.ts';
+} from '../../common/agent-env/base-urls.ts';
+import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
+import { NAME } from '../../runtime/name-parsers.ts';
 import { PATH_WITH_ARN } from '../protocol/bedrock/route.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';

@@ -2,10 +2,10 @@
 
 import { type Duplex, Readable } from 'node:stream';
 import type { Dispatcher as Undici } from 'undici';
-import { NO_BYTES } from '../http1/body-piece.ts';
-import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
-import type { Fields } from '../http1/fields.ts';
-import { IncomingBody } from '../http1/incoming-body.ts';
+import { NO_BYTES } from '../transport/http1/body-piece.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../transport/http1/dispatcher.ts';
+import type { Fields } from '../transport/http1/fields.ts';
+import { IncomingBody } from '../transport/http1/incoming-body.ts';
 
 type Controller = Undici.DispatchController;
 type Headers = Record<string, string | string[] | undefined>;

@@ -1,15 +1,20 @@
 // Opens all upstreams of a sidecar: the providers, and those that the user configured.
 
+import { providerOf, providersBeside, upstreamProblem } from '../../common/agent-env/base-urls.ts';
+import { knownEnvironments, PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readTextFileSync } from '../../runtime/text-file.ts';
-import { providerOf, providersBeside, upstreamProblem } from '../../wire/base-urls.ts';
-import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { Service } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
+import type {
+  Dispatcher,
+  OutgoingRequest,
+  ResponseHandler,
+  Transfer,
+} from '../transport/http1/dispatcher.ts';
 import { dispatchWithFallback } from './fallback.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';

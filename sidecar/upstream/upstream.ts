@@ -1,9 +1,14 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
-import { ConnectionPool } from '../http1/connection-pool.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
+import { ConnectionPool } from '../transport/http1/connection-pool.ts';
+import type {
+  Dispatcher,
+  OutgoingRequest,
+  ResponseHandler,
+  Transfer,
+} from '../transport/http1/dispatcher.ts';
 import { failSoon } from './keyed-dispatcher.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';

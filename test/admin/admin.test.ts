@@ -3,8 +3,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { adminRoutes } from '../../admin/admin.ts';
 import { adminClient } from '../../admin/client.ts';
-import type { PersonAnswer } from '../../core/approval/approval.ts';
-import type { StopAction } from '../../core/stop/stop-act.ts';
+import type { PersonAnswer } from '../../core/approvals/approval.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createHealthServer, type PrivateRoutes } from '../../runtime/health-server.ts';
 

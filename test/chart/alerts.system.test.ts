@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { NOTICE_KINDS } from '../../core/notice/notice.ts';
+import { NOTICE_KINDS } from '../../core/notices/notice.ts';
 import { GROUPS, playRules } from './alert-rules.ts';
 
 const SILENCE = 'flyball_control_store_silence_seconds';

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { NOTICE_SETTINGS } from '../../common/notices/notice-settings.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
@@ -10,7 +11,6 @@ import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
-import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
 import { find, type Manifest, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;

@@ -10,8 +10,8 @@ import { startPrometheus } from '../notices/monitoring.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { startEtcd } from '../operator/store/etcd.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';
+import { askChat, chatBody } from '../sidecar/front-ends/http/chat.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
 import { until } from '../sidecar/until.ts';
 import { GROUPS } from './alert-rules.ts';
 

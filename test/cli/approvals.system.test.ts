@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { createFolder } from '../folder.ts';
-import { pay, payments, startFleet } from '../sidecar/approvals/world.ts';
+import { pay, payments, startFleet } from '../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../sidecar/tasks/world.ts';
 import { flyball, nodeCommand, runWords, startOnTerminal } from './flyball.ts';
 import { createKubectl } from './kubectl.ts';

@@ -16,8 +16,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
 import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 import { createFolder, type Folder } from '../folder.ts';
+import { refusalOf } from '../sidecar/front-ends/websocket/world.ts';
 import { DEAD_UPSTREAM, policyOf } from '../sidecar/governed.ts';
-import { refusalOf } from '../sidecar/websocket/world.ts';
 import { flyball, type Running, runWords, startFlyball } from './flyball.ts';
 
 const ROOT = join(import.meta.dirname, '../..');

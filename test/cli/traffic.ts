@@ -3,9 +3,9 @@
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
-import { LogFormat } from '../../sidecar/records/log-format.ts';
+import { LogFormat } from '../../sidecar/observe/records/log-format.ts';
 import { createCall } from '../core/sample-rules.ts';
-import { decisionOf, settlementOf } from '../sidecar/records/log-samples.ts';
+import { decisionOf, settlementOf } from '../sidecar/observe/records/log-samples.ts';
 
 /** One call of the traffic. */
 export type PlayedCall = {

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
+import { clientOfCall, clientOfWord } from '../../common/agent-env/clients.ts';
 import { renderClientSections } from '../../scripts/client-table.ts';
-import { clientOfCall, clientOfWord } from '../../wire/clients.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 

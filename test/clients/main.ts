@@ -10,8 +10,8 @@ import type {
   SeenClient,
   ToolSituation,
 } from '../../scripts/client-table.ts';
+import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
-import { MockSockets } from '../sidecar/websocket/mock-sockets.ts';
 import { followGuide } from './capture/guide.ts';
 import { type Outcome, tryCaptured } from './capture/trial.ts';
 import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import type { Provider } from '../../examples/provider/provider.ts';
-import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { FLYBALL, runWords } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.ts';

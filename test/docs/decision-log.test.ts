@@ -4,10 +4,14 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { WaitCauses } from '../../core/denial/denial.ts';
-import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/outcomes.ts';
-import { LogFormat } from '../../sidecar/records/log-format.ts';
-import { type DecisionRecord, parseLogLine, type SettlementRecord } from '../../sidecar/records/log-line.ts';
-import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/records/log-samples.ts';
+import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/call/outcomes.ts';
+import { LogFormat } from '../../sidecar/observe/records/log-format.ts';
+import {
+  type DecisionRecord,
+  parseLogLine,
+  type SettlementRecord,
+} from '../../sidecar/observe/records/log-line.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/observe/records/log-samples.ts';
 
 const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
 const ID = '01MASJDKQXPNC96JYJ00000000';

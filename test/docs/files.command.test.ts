@@ -7,11 +7,11 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, expect, it } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
-import { LogFormat } from '../../sidecar/records/log-format.ts';
+import { LogFormat } from '../../sidecar/observe/records/log-format.ts';
 import { FLYBALL } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { decisionOf, settlementOf } from '../sidecar/records/log-samples.ts';
+import { decisionOf, settlementOf } from '../sidecar/observe/records/log-samples.ts';
 
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']);
 const ID = createDecisionIds(0, 1).next();

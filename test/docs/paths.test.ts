@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const FOLDERS =
-  'core|runtime|wire|history|admin|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples|clients';
+  'core|runtime|wire|common|history|admin|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples|clients';
 const PATH = new RegExp(`(?<=\`)(?:${FOLDERS})/[\\w./*-]*(?=\`)`, 'g');
 const FILE_NAME = /(?<=`)[\w-]+(?:(?:\.\w+)?\.test)?\.ts(?=`)/g;
 

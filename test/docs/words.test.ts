@@ -13,7 +13,7 @@ const LINES = globSync(
   [
     '*.md',
     'docs/*.md',
-    '{core,runtime,wire,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}',
+    '{core,runtime,wire,common,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}',
     'proto/**/*.proto',
   ],
   { cwd: ROOT, exclude: [COMPATIBILITY] },

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
 import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
 import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { failureOf, LimitsClient } from '../sidecar/grpc-api/limits-client.ts';
+import { failureOf, LimitsClient } from '../sidecar/front-ends/grpc/limits-client.ts';
 import { type Call, type Denial, type Ending, type Fact, UPSTREAMS } from './model.ts';
 import { FIRST_PORT, ID_HEADER } from './upstream.ts';
 import { sleep } from './virtual-time.ts';

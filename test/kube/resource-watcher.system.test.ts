@@ -8,7 +8,7 @@ import { startRelay as startWire } from '../../examples/cluster/relay.ts';
 import type { ApiClient } from '../../operator/kube/api/api-client.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { ResourceWatcher } from '../../operator/kube/api/resource-watcher.ts';
-import { startRelay } from '../sidecar/grpc-api/relay.ts';
+import { startRelay } from '../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';

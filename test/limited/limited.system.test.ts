@@ -4,10 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
-import type { LogEntry } from '../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { flyball, type Running, startServe } from '../cli/flyball.ts';
-import { payments, startAsking } from '../sidecar/approvals/world.ts';
-import { DEAD_UPSTREAM, type Governed, type GovernedOptions, policyOf } from '../sidecar/governed.ts';
 import {
   readGauges,
   readMetric,
@@ -15,9 +13,11 @@ import {
   untilHeld,
   untilNothingOpen,
   untilOpen,
-} from '../sidecar/http-proxy/books.ts';
-import { start } from '../sidecar/model-tools/forms.ts';
+} from '../sidecar/front-ends/http/books.ts';
+import { DEAD_UPSTREAM, type Governed, type GovernedOptions, policyOf } from '../sidecar/governed.ts';
 import { startSidecarProcess } from '../sidecar/sidecar-process.ts';
+import { payments, startAsking } from '../sidecar/steps/approvals/world.ts';
+import { start } from '../sidecar/steps/model-tools/forms.ts';
 import { until } from '../sidecar/until.ts';
 import { ABORTS } from '../storm.ts';
 import { CLIENTS, type DriverCall, Project, ROOT, resultsOf } from './drivers.ts';

@@ -21,8 +21,8 @@ import {
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { FLYBALL, flyball, runWords } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
+import { readUsed } from '../sidecar/front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../sidecar/governed.ts';
-import { readUsed } from '../sidecar/http-proxy/books.ts';
 import { FOREIGN, MAIL_POLICY, OURS } from './messages.ts';
 import { createOffice } from './office.ts';
 

@@ -5,7 +5,7 @@ import { Secret } from '../../runtime/secret.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { call, readiness, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { loop, watching } from '../sidecar/runaways/loops.ts';
+import { loop, watching } from '../sidecar/steps/runaways/loops.ts';
 import { until } from '../sidecar/until.ts';
 import { startSlack } from './mock-slack.ts';
 import { startAlertmanager } from './monitoring.ts';

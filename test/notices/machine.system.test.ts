@@ -2,12 +2,12 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { Secret } from '../../runtime/secret.ts';
-import { StopFile } from '../../sidecar/stops/stop-file.ts';
+import { StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import { flyball, nodeCommand, runWords } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
+import { askChat, chatBody } from '../sidecar/front-ends/http/chat.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../sidecar/governed.ts';
-import { askChat, chatBody } from '../sidecar/http-proxy/chat.ts';
-import { loop, watching } from '../sidecar/runaways/loops.ts';
+import { loop, watching } from '../sidecar/steps/runaways/loops.ts';
 import { createState } from '../sidecar/tasks/world.ts';
 import { until } from '../sidecar/until.ts';
 import { startSlack } from './mock-slack.ts';

@@ -4,9 +4,9 @@ import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { createProvider } from '../../examples/provider/provider.ts';
+import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { startHosts } from '../sidecar/providers/hosts.ts';
-import { MockSockets } from '../sidecar/websocket/mock-sockets.ts';
 
 /** The mocks listen on loopback. Bytes pass unchanged, so a signature is checked as it has arrived. */
 function expose({ url }: { readonly url: string }, port: number): void {

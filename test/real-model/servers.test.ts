@@ -4,7 +4,7 @@ import { Ollama } from 'ollama';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { countReported, type Meter, startMeter, sumCounts } from '../../examples/real-model/meter.ts';
 import { SMALL_MODEL as model } from '../../examples/real-model/models.ts';
-import type { UsageView } from '../../sidecar/views/own-views.ts';
+import type { UsageView } from '../../sidecar/observe/views/own-views.ts';
 import { flyball, nodeCommand, startServe } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
 import { APIS, openaiAt, PROMPT, readAll, TEXT_TOKENS, TOOL } from './apis.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createHealthServer, type HealthServer, type ReadinessCheck } from '../../runtime/health-server.ts';
-import { createRawClients, requestHead } from '../sidecar/http-proxy/raw-client.ts';
+import { createRawClients, requestHead } from '../sidecar/front-ends/http/raw-client.ts';
 import { createFakeClock, type FakeClock } from './fake-clock.ts';
 
 let clock: FakeClock;

@@ -11,7 +11,7 @@ import { describeFirstOdd } from '../../runtime/odd-character.ts';
 import { readTextFile, readTextFileSync } from '../../runtime/text-file.ts';
 import { readAccess } from '../../sidecar/control/link/control-access.ts';
 import { readUserKeys } from '../../sidecar/identity/user-keys.ts';
-import { readPriceTable } from '../../sidecar/meter/price-file.ts';
+import { readPriceTable } from '../../sidecar/protocol/meter/price-file.ts';
 import { ProviderKey } from '../../sidecar/upstream/provider-key.ts';
 import { createCertificate } from '../certificate.ts';
 import { createFolder } from '../folder.ts';

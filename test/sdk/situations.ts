@@ -2,8 +2,8 @@
 // provider with a meter.
 
 import type { DenyClass } from '../../core/denial/denial.ts';
+import { untilArrived, untilHeld } from '../sidecar/front-ends/http/books.ts';
 import { DEAD_UPSTREAM, policyOf, startGoverned } from '../sidecar/governed.ts';
-import { untilArrived, untilHeld } from '../sidecar/http-proxy/books.ts';
 import type { SdkCall } from './drivers/contract.ts';
 import type { Dialect } from './sdks.ts';
 import { startWithoutPolicies } from './without-policies.ts';

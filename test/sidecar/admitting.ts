@@ -13,7 +13,7 @@ import type { AdmissionStep } from '../../sidecar/call/admission-step.ts';
 import type { CallObserver } from '../../sidecar/call/call-observer.ts';
 import type { CallRequest } from '../../sidecar/call/call-request.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
-import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
+import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { ParkedCalls } from '../../sidecar/steps/approvals/parked-calls.ts';
 import type { RunawayWatch } from '../../sidecar/steps/runaways/runaway-watch.ts';
 import { createSteps } from '../../sidecar/steps/steps.ts';

@@ -3,8 +3,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../operator/control-world.ts';
 import { call, startControlled } from './control/controlled.ts';
+import { askChat, chatBody } from './front-ends/http/chat.ts';
 import { policyOf, startGoverned } from './governed.ts';
-import { askChat, chatBody } from './http-proxy/chat.ts';
 import { until } from './until.ts';
 
 async function scrape(port: number, name: RegExp): Promise<string[]> {

@@ -7,7 +7,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import { streamText } from 'ai';
 import OpenAI from 'openai';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { sumUsage } from '../../sidecar/records/usage-totals.ts';
+import { sumUsage } from '../../sidecar/observe/records/usage-totals.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
 import { until } from './until.ts';
 

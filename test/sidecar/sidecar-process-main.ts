@@ -4,7 +4,7 @@ import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import { createLog } from '../../runtime/log.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { startSidecar } from '../../sidecar/sidecar.ts';
+import { startSidecar } from '../../sidecar/start/sidecar.ts';
 import { defaultSettings, WORKLOAD } from './defaults.ts';
 import type { FromProcess, ProcessPlan } from './sidecar-process.ts';
 import { armCrash } from './state/crash-points.ts';

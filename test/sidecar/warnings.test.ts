@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { middayZone } from '../midday-zone.ts';
+import { askChat, chatBody } from './front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
-import { askChat, chatBody } from './http-proxy/chat.ts';
 
 const WARNING = policyOf([
   '{name: calls, unit: Requests, rates: [{limit: 10, window: 744h}], warnAt: [50, 80]}',

@@ -1,10 +1,10 @@
 // Finds the programs and files on this machine that would lead calls past the sidecar. No program is started.
 
 import { join } from 'node:path';
+import { GEMINI_CLI, setupHintOf } from '../../../common/agent-env/clients.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
-import { GEMINI_CLI, setupHintOf } from '../../../wire/clients.ts';
 import { codexHome, isChatGptSignIn, isOnPath, readText } from '../../run/client-command.ts';
 import { hasSignIn } from '../../run/gemini-cli.ts';
 import type { CheckFinding } from '../check.ts';

@@ -3,14 +3,14 @@
 import { existsSync } from 'node:fs';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import { boolean } from '../../../runtime/setting-parsers.ts';
+import { startRelay } from '../../../sidecar/front-ends/team/relay.ts';
+import { MEMBER_SETTINGS, memberProblem } from '../../../sidecar/front-ends/team/settings.ts';
 import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
 import type { Command, Invocation } from '../../command/command.ts';
 import { reportingProblems } from '../../command/problem-command.ts';
 import { readPolicyFiles } from '../../policy/policy-directory.ts';
 import { join, joinUrl } from '../../run/join.ts';
 import { probeStateFolder } from '../../serve/state-probe.ts';
-import { startRelay } from '../../team/relay.ts';
-import { MEMBER_SETTINGS, memberProblem } from '../../team/settings.ts';
 import { causesFirst } from '../causes.ts';
 import { reportFindings } from '../report.ts';
 import { CLIENT_CHECKS } from './client-checks.ts';

@@ -1,7 +1,7 @@
 // What a sidecar holds of one key of a budget.
 // Invariant: the units count as spent until the sidecar returns them, so they are written off if it is lost.
 
-import type { BudgetFigures } from '../../extra/budget-act.ts';
+import type { BudgetFigures } from '../../budgets/budget-action.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 
 export type HeldShare = {

@@ -14,8 +14,8 @@ import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
+import { leasableInRounds, Rounds } from './rounds.ts';
 import { deniedMs, leasable, mostOfBudget, unitsForOthers } from './share-size.ts';
-import { leasableInRounds, Rounds } from './turns.ts';
 
 /** No sidecar waits for a round while the bucket is fuller than this. */
 const NEARLY_FULL = 0.9;

@@ -3,8 +3,8 @@
 // - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
 // - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
 
+import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import { Decider } from '../../decide/decider.ts';
-import type { BudgetAction, BudgetResult } from '../../extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';

@@ -4,10 +4,10 @@
 // - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
+import { bucketOfCall } from '../../budgets/budget-name.ts';
 import type { Call } from '../../call/call.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
-import { bucketOfCall } from '../../extra/budget-name.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';

@@ -10,7 +10,7 @@ import {
 } from '../protocol/share-messages.ts';
 import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import { FallbackAllowance, IDLE_MS, type SavedAllowance } from './fallback-allowance.ts';
-import { spentAhead } from './kept-share.ts';
+import { spentAhead } from './saved-share.ts';
 
 /** A reduction this large is acknowledged at once: others wait for it. One more sidecar among dozens causes one. */
 const SHRUNK = 0.0005;

@@ -13,7 +13,7 @@ import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/re
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
-import { callFor, type SavedShare, type Self } from './kept-share.ts';
+import { callFor, type SavedShare, type Self } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
 
 /** `tick` should be called this often. */

@@ -17,9 +17,16 @@ import {
 import { toWholeCall } from '../protocol/shared-call.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { FallbackAllowance, IDLE_MS } from './fallback-allowance.ts';
-import { aheadOf, bucketOf, isTooLittle, isTooMuch, type SavedShare, type ShareState } from './kept-share.ts';
+import {
+  aheadOf,
+  bucketOf,
+  isTooLittle,
+  isTooMuch,
+  type SavedShare,
+  type ShareState,
+} from './saved-share.ts';
 import { ShareTotals } from './share-totals.ts';
-import { SidecarRound } from './sidecar-turn.ts';
+import { SidecarRound } from './sidecar-round.ts';
 
 /** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;

@@ -8,7 +8,7 @@ import { toPrintable } from '../../../runtime/printable.ts';
 import type { Sighting } from '../../../wire/pod-traffic.ts';
 import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
-import { toBypassVerdict } from '../pods/calls-past.ts';
+import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 

@@ -7,7 +7,7 @@ import type { ReplicaState } from '../../replica-state.ts';
 import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
 import type { Reading, Store } from '../../store/store.ts';
 import { byNamespace } from '../pods/agent-pod.ts';
-import { newestTraffic } from '../pods/calls-past.ts';
+import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';

@@ -1,8 +1,8 @@
 // Records a Kubernetes event on a policy when a share of one of its budgets is lost with a sidecar.
 
-import { partsOfRule } from '../../../core/extra/budget-name.ts';
-import { valuesOf } from '../../../core/extra/budget-search.ts';
-import { type BudgetLoss, describeLoss } from '../../../core/notice/write-off-notices.ts';
+import { partsOfRule } from '../../../core/budgets/budget-name.ts';
+import { valuesOf } from '../../../core/budgets/budget-search.ts';
+import { type BudgetLoss, describeLoss } from '../../../core/notices/write-off-notices.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
 import type { Events } from '../api/events.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';

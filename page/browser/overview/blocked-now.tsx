@@ -1,7 +1,7 @@
 // The section "Blocked now": who is blocked, why, until when, and how to unblock them.
 
 import type { AgentReply, Blocked, Overview } from '../../../core/page/page-api.ts';
-import { BlockedButtons, StopButton, whoIsBlocked } from '../acts/buttons.tsx';
+import { BlockedButtons, StopButton, whoIsBlocked } from '../actions/buttons.tsx';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
-import { markGuess } from '../../../core/price/guess-words.ts';
+import { markGuess } from '../../../core/prices/guess-words.ts';
 import { Fact, Usd } from '../parts/figures.tsx';
 import { plainUsd, usd } from '../words/amounts.ts';
 import { daysIn, endOf, expectation, type Month, nameOf, noonOf } from '../words/month.ts';

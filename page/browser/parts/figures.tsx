@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { LimitRow, SpendRow } from '../../../core/page/page-api.ts';
-import { markGuess, toGuessNote } from '../../../core/price/guess-words.ts';
+import { markGuess, toGuessNote } from '../../../core/prices/guess-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
 import { isUsedUp, usedWords } from '../words/limits.ts';
 

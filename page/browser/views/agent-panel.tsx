@@ -1,8 +1,8 @@
 // The panel of one agent: its state, limits, usage, denied calls, and the acts about it.
 
 import type { ActionRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
-import { BlockedButtons, MoreButton, StopButton } from '../acts/buttons.tsx';
-import { Message } from '../acts/message.tsx';
+import { BlockedButtons, MoreButton, StopButton } from '../actions/buttons.tsx';
+import { Message } from '../actions/message.tsx';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';

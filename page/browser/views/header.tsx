@@ -1,7 +1,7 @@
 // The header: the views, the namespace, the age of the figures, and the viewer.
 
 import type { Overview } from '../../../core/page/page-api.ts';
-import { dialog, message } from '../acts/act.ts';
+import { dialog, message } from '../actions/action.ts';
 import { address, go } from '../data/address.ts';
 import { browserMs } from '../data/clock.ts';
 import type { Polled } from '../data/polled.ts';

@@ -1,7 +1,7 @@
 // Every limit and key, the fullest first.
 
 import type { LimitRow, LimitsReply } from '../../../core/page/page-api.ts';
-import { MoreButton } from '../acts/buttons.tsx';
+import { MoreButton } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';

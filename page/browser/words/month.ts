@@ -1,7 +1,7 @@
 // What the page says about the month and about who is blocked.
 
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
-import { markGuess } from '../../../core/price/guess-words.ts';
+import { markGuess } from '../../../core/prices/guess-words.ts';
 import { aboutUsd, counted, plainUsd, usd, whole } from './amounts.ts';
 import { DAY_MS, dateOf, monthOf } from './times.ts';
 

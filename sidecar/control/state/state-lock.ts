@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { makeFolderSync } from '../../../runtime/make-folder.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { LOCK_WAIT_MS, toStateProblem } from '../../usage-store/use-database.ts';
+import { LOCK_WAIT_MS, toStateProblem } from '../../state/use-database.ts';
 
 /**
  * Locks the folder and returns the function that unlocks it. Throws a Problem (CONFLICT) if another sidecar has it. A

@@ -1,7 +1,7 @@
 // Makes an `Endpoint` of a function that reads the cost of a call from the fields of its request.
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
-import type { Quote } from '../../../core/price/quote.ts';
+import type { Quote } from '../../../core/prices/quote.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { toModelCall } from '../model-call.ts';

@@ -2,11 +2,11 @@
 // parsed.
 
 import { crc32 } from 'node:zlib';
-import { isApprovalWait } from '../../../core/approval/approval-denials.ts';
+import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
-import type { ConversationTurn, NewItem } from '../../../core/runaway/conversation.ts';
-import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
-import { RecentTable } from '../../../core/runaway/recent-table.ts';
+import type { ConversationTurn, NewItem } from '../../../core/runaways/conversation.ts';
+import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
+import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { History, MAX_FIRST_ITEMS } from './history.ts';

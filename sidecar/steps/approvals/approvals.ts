@@ -6,17 +6,17 @@
 // for a person, because that call would take it.
 
 import { subjectOf } from '../../../admin/approval-keeper.ts';
-import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
+import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
   type ApprovalRequirement,
   denyRejected,
   denyUnasked,
   denyUnseen,
   denyWaiting,
-} from '../../../core/approval/approval-denials.ts';
-import type { ApprovalRule } from '../../../core/approval/approval-rules.ts';
-import { toBudgetQuestion } from '../../../core/approval/budget-question.ts';
-import { showCall } from '../../../core/approval/shown-call.ts';
+} from '../../../core/approvals/approval-denials.ts';
+import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
+import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
+import { showCall } from '../../../core/approvals/shown-call.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
 import type { Clock } from '../../../runtime/clock.ts';

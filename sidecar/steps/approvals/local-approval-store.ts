@@ -4,11 +4,11 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ApprovalStore } from '../../../admin/approval-keeper.ts';
-import type { Approval } from '../../../core/approval/approval.ts';
-import type { ApprovalList, ApprovalStep } from '../../../core/approval/approval-list.ts';
-import { parseApprovals } from '../../../core/approval/parse-approval.ts';
+import { appendLines, parseJsonLines } from '../../../common/state-file/json-lines.ts';
+import type { Approval } from '../../../core/approvals/approval.ts';
+import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approval-list.ts';
+import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import type { Log } from '../../../runtime/log.ts';
-import { appendLines, parseJsonLines } from '../../state-file/json-lines.ts';
 
 const RECORD = 'approvals.jsonl';
 

@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { type ApprovalService, subjectOf } from '../../../admin/approval-keeper.ts';
-import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
-import { MAX_OPEN } from '../../../core/approval/approval-list.ts';
+import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
+import { MAX_OPEN } from '../../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 

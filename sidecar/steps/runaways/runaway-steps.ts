@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import type { Call } from '../../../core/call/call.ts';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { HashedCall, Lineage } from '../../../core/runaway/runaway-rules.ts';
+import type { HashedCall, Lineage } from '../../../core/runaways/runaway-rules.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type {
   AdmissionStep,
@@ -15,8 +15,8 @@ import type {
 } from '../../call/admission-step.ts';
 import type { SettledCall } from '../../call/call-observer.ts';
 import type { HoldCause } from '../../call/waited.ts';
-import type { Fields } from '../../http1/fields.ts';
 import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
 /** Applies the runaway rules to a model call: it may get a note, a hold or a denial. */

@@ -3,23 +3,23 @@
 import type { Call } from '../../../core/call/call.ts';
 import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import { classOfWait } from '../../../core/denial/retry-after.ts';
-import type { RunawayReport } from '../../../core/notice/runaway-notices.ts';
-import type { AnomalyPlan } from '../../../core/runaway/anomaly-plan.ts';
-import { CreepWatch, targetOf } from '../../../core/runaway/creep-watch.ts';
-import { Ladder } from '../../../core/runaway/ladder.ts';
-import { toRunawayId } from '../../../core/runaway/quarantine.ts';
-import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaway/runaway-rules.ts';
-import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/runaway/runaway-words.ts';
-import { denyStopped } from '../../../core/stop/stop.ts';
+import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
+import type { AnomalyPlan } from '../../../core/runaways/anomaly-plan.ts';
+import { CreepWatch, targetOf } from '../../../core/runaways/creep-watch.ts';
+import { Ladder } from '../../../core/runaways/ladder.ts';
+import { toRunawayId } from '../../../core/runaways/quarantine.ts';
+import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaways/runaway-rules.ts';
+import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/runaways/runaway-words.ts';
+import { denyStopped } from '../../../core/stops/stop.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { retryAfterMs } from '../../adaptive/target-answer.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
+import type { OnEvent } from '../../call/host-program.ts';
+import type { Metrics } from '../../call/metrics.ts';
 import type { HoldCause } from '../../call/waited.ts';
-import type { OnEvent } from '../../events.ts';
-import type { Fields } from '../../http1/fields.ts';
-import type { Metrics } from '../../metrics.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
-import type { StopSources } from '../../stops/stop-sources.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
+import { retryAfterMs } from '../adaptive/target-answer.ts';
+import type { StopSources } from '../stops/stop-sources.ts';
 
 export type WatchParts = {
   readonly clock: Clock;

@@ -1,15 +1,15 @@
 // A call of a plain HTTP tool that asks for a task: `Prefer: respond-async`, or `wait=N`.
 
 import { hash } from 'node:crypto';
-import type { Task } from '../../../core/task/task.ts';
-import { toAcceptedText } from '../../../core/task/task-text.ts';
+import type { Task } from '../../../core/tasks/task.ts';
+import { toAcceptedText } from '../../../core/tasks/task-text.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { fieldValue } from '../../http1/fields.ts';
-import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { toJsonResponse } from '../../response/send-response.ts';
+import { toJsonResponse } from '../../protocol/response/send-response.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { WholeResponse } from '../../transport/http1/request-handler.ts';
 import {
   MAX_REQUEST_BYTES,
   type TaskProtocol,

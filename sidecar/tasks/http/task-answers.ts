@@ -1,8 +1,8 @@
 // Renders tasks and their problems as plain HTTP responses.
 
 import { isUtf8 } from 'node:buffer';
-import { isOpen, type ResultHead, type Task } from '../../../core/task/task.ts';
-import { pollIntervalMs } from '../../../core/task/task-text.ts';
+import { isOpen, type ResultHead, type Task } from '../../../core/tasks/task.ts';
+import { pollIntervalMs } from '../../../core/tasks/task-text.ts';
 import { STATUS_CODES } from '../../../runtime/node-http.ts';
 import type { Problem } from '../../../runtime/problem.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';

@@ -1,11 +1,11 @@
 // The paths below /v1/tasks.
 
-import { isOpen, type Task, type TaskKey } from '../../../core/task/task.ts';
+import { isOpen, type Task, type TaskKey } from '../../../core/tasks/task.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { NO_BYTES } from '../../http1/body-piece.ts';
-import { fieldValue } from '../../http1/fields.ts';
-import type { Messages } from '../../http1/request-handler.ts';
-import { sendResponse, toJsonResponse } from '../../response/send-response.ts';
+import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
 import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';

@@ -4,8 +4,8 @@
 import { appendFileSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync, SQLInputValue, SQLOutputValue } from 'node:sqlite';
-import { parseTask } from '../../../core/task/parse-task.ts';
-import { retentionOf, type Task, type TaskKey } from '../../../core/task/task.ts';
+import { parseTask } from '../../../core/tasks/parse-task.ts';
+import { retentionOf, type Task, type TaskKey } from '../../../core/tasks/task.ts';
 import {
   type DueQuery,
   fits,
@@ -16,7 +16,7 @@ import {
   type StoredTask,
   type StoreSize,
   type TaskStore,
-} from '../../../core/task/task-store.ts';
+} from '../../../core/tasks/task-store.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
 

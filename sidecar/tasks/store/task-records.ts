@@ -9,13 +9,13 @@ import {
   type TaskWrite,
   WORKER_LOST,
   type WorkerId,
-} from '../../../core/task/task.ts';
-import type { StoredTask, TaskStore } from '../../../core/task/task-store.ts';
+} from '../../../core/tasks/task.ts';
+import type { StoredTask, TaskStore } from '../../../core/tasks/task-store.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { toProblem } from '../../../runtime/problem.ts';
-import { NO_BYTES } from '../../http1/body-piece.ts';
-import type { Metrics } from '../../metrics.ts';
+import type { Metrics } from '../../call/metrics.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 
 /** A task store, and this process's identity in it. */
 export type TaskStorage = {
@@ -27,7 +27,7 @@ export type TaskStorage = {
 
 export type TaskRecordsContext = { readonly clock: Clock; readonly log: Log; readonly metrics: Metrics };
 
-/** A state transition from core/task/task.ts. */
+/** A state transition from core/tasks/task.ts. */
 type Change = (task: Task, nowMs: number) => Task | undefined;
 
 const WARNING_GAP_MS = 60_000;

@@ -2,19 +2,19 @@
 // the client's is worthless behind the sidecar. See docs/adr/0057-bedrock.md.
 
 import { timingSafeEqual } from 'node:crypto';
+import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../common/agent-env/container-variables.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
-import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../wire/container-variables.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
 import {
   type Dispatcher,
   type OutgoingRequest,
   type ResponseHandler,
   sendAfter,
   type Transfer,
-} from '../../http1/dispatcher.ts';
-import { fieldValue, withoutFields } from '../../http1/fields.ts';
-import type { RequestHead } from '../../http1/head.ts';
-import { IncomingBody } from '../../http1/incoming-body.ts';
-import type { SidecarSettings } from '../../settings/settings.ts';
+} from '../../transport/http1/dispatcher.ts';
+import { fieldValue, withoutFields } from '../../transport/http1/fields.ts';
+import type { RequestHead } from '../../transport/http1/head.ts';
+import { IncomingBody } from '../../transport/http1/incoming-body.ts';
 import type { Upstream } from '../upstream.ts';
 import { UnsentError } from '../upstream-error.ts';
 import {

@@ -3,7 +3,7 @@
 
 import { createHmac, createSecretKey, hash, type KeyObject, webcrypto } from 'node:crypto';
 import { rememberLast } from '../../../core/common/remember-last.ts';
-import { type Fields, fieldValue } from '../../http1/fields.ts';
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
 export type AwsKeys = {
   readonly accessKeyId: string;

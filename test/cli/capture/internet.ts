@@ -10,9 +10,9 @@ import { pipeline } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
 import { createAuthority } from '../../certificate.ts';
+import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { REGION } from '../../sidecar/protocol/bedrock/mock/signature.ts';
-import { MockSockets } from '../../sidecar/websocket/mock-sockets.ts';
 
 export const BEDROCK = `bedrock-runtime.${REGION}.amazonaws.com`;
 

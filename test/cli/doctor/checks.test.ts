@@ -1,10 +1,10 @@
 // Each row is one fault in an otherwise healthy cluster: its check finds it, and no other check finds anything.
 
 import { describe, expect, it } from 'vitest';
+import { BYPASS_CHECKS } from '../../../cli/doctor/bypass-checks.ts';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/components.ts';
-import { BYPASS_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import {

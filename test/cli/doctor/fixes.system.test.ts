@@ -16,7 +16,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Checks whose fix is run otherwise than by `fix('CHECK')` or `runFix('CHECK')`, each with the test that does it. */
 const RUN_BY: Readonly<Record<string, string>> = {
   'namespace-ending': 'test/chart/before-install.system.test.ts',
-  'calls-past-sidecar': 'e2e/past-sidecar.test.ts',
+  'calls-past-sidecar': 'e2e/bypass.test.ts',
 };
 
 /** Checks whose fix is a sentence, because no command does it from where the doctor runs. */

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Diagnosis } from '../../../cli/doctor/check.ts';
 import { doctor } from '../../../cli/doctor/laptop/command.ts';
-import { stop } from '../../../cli/stop/commands.ts';
+import { stop } from '../../../cli/stops/commands.ts';
 import { createCertificate } from '../../certificate.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { toCause } from '../../../core/denial/message.ts';
-import { LogFormat } from '../../../sidecar/records/log-format.ts';
-import { parseLogLine } from '../../../sidecar/records/log-line.ts';
-import { DENIAL, decisionOf, VIOLATION } from '../../sidecar/records/log-samples.ts';
+import { LogFormat } from '../../../sidecar/observe/records/log-format.ts';
+import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
+import { DENIAL, decisionOf, VIOLATION } from '../../sidecar/observe/records/log-samples.ts';
 
 it('explain gives the causes of a denial in the words of the denial', () => {
   const violation = { ...VIOLATION, maxPerCall: 3_000, ahead: 2, debt: 70, reserved: 400, remaining: 0 };

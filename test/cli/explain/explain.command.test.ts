@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
 import { middayZone } from '../../midday-zone.ts';
+import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
-import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
 import { flyball } from '../flyball.ts';
 
 let governed: Governed;

@@ -8,8 +8,8 @@ import { openHistory } from '../../../history/sqlite-history.ts';
 import { createFolder } from '../../folder.ts';
 import { EVER, sumOf } from '../../history/sums.ts';
 import { middayZone } from '../../midday-zone.ts';
+import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
 import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
 
 const CANARY = 'canary-7c1f';

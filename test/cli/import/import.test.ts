@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { importLimits } from '../../../cli/import/command.ts';
 import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { parsePrices } from '../../../sidecar/meter/price-file.ts';
+import { parsePrices } from '../../../sidecar/protocol/meter/price-file.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { startGoverned } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';

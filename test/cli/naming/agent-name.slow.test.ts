@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { chooseAgentName } from '../../../cli/naming/agent-name.ts';
 import { rename } from '../../../cli/naming/rename.ts';
 import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
-import { stop } from '../../../cli/stop/commands.ts';
+import { stop } from '../../../cli/stops/commands.ts';
 import { namesAgent } from '../../../core/policy/named-agent.ts';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';

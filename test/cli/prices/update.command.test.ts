@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { savedPricesFile } from '../../../sidecar/meter/saved-prices.ts';
-import { toPriceUpdate } from '../../../wire/prices/price-update.ts';
+import { toPriceUpdate } from '../../../common/prices/price-update.ts';
+import { savedPricesFile } from '../../../sidecar/protocol/meter/saved-prices.ts';
 import { createFolder } from '../../folder.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';
 import { miniAt } from '../../prices.ts';

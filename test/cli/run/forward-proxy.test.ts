@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { findGovernor, type GovernorOptions } from '../../../cli/run/command-governor.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
-import { type ProxyWorld, startProxy } from '../../sidecar/forward-proxy/world.ts';
+import { type ProxyWorld, startProxy } from '../../sidecar/front-ends/forward-proxy/world.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 
 const POLICY = policyOf(['{name: all, unit: Requests, rates: [{limit: 9, window: 1m}]}']);

@@ -5,8 +5,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type JoinResult, join, loopbackUrl } from '../../../cli/run/join.ts';
+import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
-import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
 
 const VERSION = '0.0.0';
 

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { loop, poll, watching } from '../../sidecar/runaways/loops.ts';
+import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';
 import { until } from '../../sidecar/until.ts';
 import { folderOf, temporaryFolder } from '../../temporary-folder.ts';
 import { FLYBALL, runWords, startFlyball } from '../flyball.ts';

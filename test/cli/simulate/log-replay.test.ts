@@ -8,11 +8,11 @@ import type { Call } from '../../../core/call/call.ts';
 import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
 import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
-import { LogFormat } from '../../../sidecar/records/log-format.ts';
-import type { DecisionRecord } from '../../../sidecar/records/log-line.ts';
+import { LogFormat } from '../../../sidecar/observe/records/log-format.ts';
+import type { DecisionRecord } from '../../../sidecar/observe/records/log-line.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { CALL, decisionOf, settlementOf } from '../../sidecar/records/log-samples.ts';
+import { CALL, decisionOf, settlementOf } from '../../sidecar/observe/records/log-samples.ts';
 import { fileOf, replayOf } from './simulated.ts';
 
 const START_MS = Date.UTC(2027, 2, 1, 9);

@@ -5,11 +5,11 @@ import { SDK_TIMEOUT_MS } from '../../../cli/simulate/client-holds.ts';
 import { toReplayJson, toReplayReport } from '../../../cli/simulate/replay-report.ts';
 import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
-import { readLogLines } from '../../../sidecar/records/log-file.ts';
-import type { DecisionLine } from '../../../sidecar/records/log-line.ts';
+import { readLogLines } from '../../../sidecar/observe/records/log-file.ts';
+import type { DecisionLine } from '../../../sidecar/observe/records/log-line.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { historyOf, POLL } from '../../sidecar/runaways/loops.ts';
+import { historyOf, POLL } from '../../sidecar/steps/runaways/loops.ts';
 import { fileOf, PRICES, policiesOf, replayOf } from './simulated.ts';
 import { playVirtually, type Sent } from './virtual-sidecar.ts';
 

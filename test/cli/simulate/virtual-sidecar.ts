@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { text } from 'node:stream/consumers';
 import { vi } from 'vitest';
+import { everyUpstream } from '../../sidecar/front-ends/http/scripted-upstream.ts';
 import { type Governed, startGoverned } from '../../sidecar/governed.ts';
-import { everyUpstream } from '../../sidecar/http-proxy/scripted-upstream.ts';
 
 /** A request, and what the provider makes of it. */
 export type Sent = {

@@ -3,8 +3,8 @@
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { listen } from '../../../runtime/listen.ts';
-import { HASTY, personAt } from '../../sidecar/approvals/world.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { HASTY, personAt } from '../../sidecar/steps/approvals/world.ts';
 import { callerAt } from '../../sidecar/tasks/world.ts';
 import { startTeam, statusOf, type Team } from './team.ts';
 

@@ -3,9 +3,9 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { SignJWT } from 'jose';
 import { onTestFinished } from 'vitest';
-import { startRelay } from '../../../cli/team/relay.ts';
-import type { MemberSettings } from '../../../cli/team/settings.ts';
 import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
+import { startRelay } from '../../../sidecar/front-ends/team/relay.ts';
+import type { MemberSettings } from '../../../sidecar/front-ends/team/settings.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../../operator/store/etcd.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { topPage } from '../../../cli/top/top-page.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
-import type { TopView } from '../../../sidecar/views/top-view.ts';
+import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 
 const LIMIT: KeyView = {
   policy: 'default/p',

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { middayZone } from '../../midday-zone.ts';
+import { untilHeld } from '../../sidecar/front-ends/http/books.ts';
+import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
-import { untilHeld } from '../../sidecar/http-proxy/books.ts';
-import { askChat, chatBody } from '../../sidecar/http-proxy/chat.ts';
 import { until } from '../../sidecar/until.ts';
 import { FLYBALL, flyball } from '../flyball.ts';
 

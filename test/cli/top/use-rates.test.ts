@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { UseRates } from '../../../cli/top/use-rates.ts';
-import type { TopView } from '../../../sidecar/views/top-view.ts';
+import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 
 /** A view at this time in which agent `a` has made so many calls of 10 tokens, a third of them denied. */
 function view(atMs: number, calls: number): TopView {

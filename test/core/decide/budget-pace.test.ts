@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -9,11 +10,10 @@ import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import { bucketOfCall } from '../../../core/extra/budget-name.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
-import { budgetAct } from '../extra/acts.ts';
+import { budgetAct } from '../budgets/actions.ts';
 import { allowedOf } from '../lease/meter.ts';
 import { SharedWorld } from '../lease/shared-world.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';

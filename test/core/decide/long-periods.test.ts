@@ -3,13 +3,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
-import { bucketOfCall } from '../../../core/extra/budget-name.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { budgetAct } from '../extra/acts.ts';
+import { budgetAct } from '../budgets/actions.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
 const DAY_MS = 86_400_000;

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import { DECIDER_BOUNDS } from '../../../sidecar/bounds.ts';
+import { DECIDER_BOUNDS } from '../../../sidecar/start/bounds.ts';
 import { heapBytes } from '../heap-bytes.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 

@@ -8,7 +8,7 @@ import { type Call, MAX_ID_LENGTH } from '../../../core/call/call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { DECIDER_BOUNDS } from '../../../sidecar/bounds.ts';
+import { DECIDER_BOUNDS } from '../../../sidecar/start/bounds.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 
 const FLOOD = 400_000;

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type BudgetAction, type BudgetChange, isDone } from '../../../core/extra/budget-act.ts';
-import { bucketOfCall } from '../../../core/extra/budget-name.ts';
+import { type BudgetAction, type BudgetChange, isDone } from '../../../core/budgets/budget-action.ts';
+import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
-import { budgetAct } from '../extra/acts.ts';
+import { budgetAct } from '../budgets/actions.ts';
 import { createCall } from '../sample-rules.ts';
 import { runFaultyWorld } from './faulty-world.ts';
 import { createBudget } from './figures.ts';

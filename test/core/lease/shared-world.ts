@@ -1,8 +1,8 @@
 // Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
 
+import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { BudgetAction, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
 import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';

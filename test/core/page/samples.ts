@@ -1,11 +1,11 @@
 // What a page is made from, at 14:30 UTC on Monday, 14 December 2026.
 
-import type { Approval } from '../../../core/approval/approval.ts';
+import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
-import type { StopAction } from '../../../core/stop/stop-act.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 
 export const NOW = Date.UTC(2026, 11, 14, 14, 30);

@@ -1,6 +1,6 @@
 // A request written and an answer read as bare bytes, for what an HTTP client would hide.
 
-import { connectRaw } from '../../sidecar/http-proxy/raw-client.ts';
+import { connectRaw } from '../../sidecar/front-ends/http/raw-client.ts';
 
 export type RawExchange = {
   /** Resolves once the bytes so far contain `text`; rejects when the connection ends without it. */

@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebhookSigner } from '../../../operator/approvals/webhook-signer.ts';
 import { createFolder } from '../../folder.ts';
-import { pay, payments, startFleet } from '../../sidecar/approvals/world.ts';
+import { pay, payments, startFleet } from '../../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld } from '../control-world.ts';

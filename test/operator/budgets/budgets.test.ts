@@ -6,9 +6,9 @@ import {
   type BudgetRecord,
   type BudgetResult,
   isDone,
-} from '../../../core/extra/budget-act.ts';
+} from '../../../core/budgets/budget-action.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
-import { budgetAct } from '../../core/extra/acts.ts';
+import { budgetAct } from '../../core/budgets/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';

@@ -1,11 +1,11 @@
 // How shares that were lost with a sidecar become lines of the history, events and notices.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { toGiveBacks } from '../../../cli/budget/budget-words.ts';
-import { parseBudgetAction } from '../../../core/extra/budget-act.ts';
-import { toGiveBackWords, type WriteOff } from '../../../core/extra/write-off.ts';
+import { toGiveBacks } from '../../../cli/budgets/budget-words.ts';
+import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
+import { toGiveBackWords, type WriteOff } from '../../../core/budgets/write-off.ts';
 import type { LostShare } from '../../../core/lease/owner/held-share.ts';
-import { type BudgetLoss, WriteOffNotices } from '../../../core/notice/write-off-notices.ts';
+import { type BudgetLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
 import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';

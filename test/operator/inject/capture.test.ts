@@ -2,9 +2,9 @@
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
+import { hookVariables, POD_HOOK_FOLDER } from '../../../common/agent-env/capture-variables.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
-import { hookVariables, POD_HOOK_FOLDER } from '../../../wire/capture-variables.ts';
 import { environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
 

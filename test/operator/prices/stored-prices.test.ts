@@ -1,12 +1,12 @@
 // The daily fetch, with the store of a control plane as its keeper.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { PriceBook } from '../../../core/price/list/price-book.ts';
-import { PriceList } from '../../../core/price/list/price-list.ts';
+import { fetchIfDue } from '../../../common/prices/daily-prices.ts';
+import { PriceBook } from '../../../core/prices/list/price-book.ts';
+import { PriceList } from '../../../core/prices/list/price-list.ts';
 import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { LogFields } from '../../../runtime/log.ts';
-import { fetchIfDue } from '../../../wire/prices/daily-prices.ts';
 import { createFolder } from '../../folder.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';
 import { inputDollars, miniAt, priceOf } from '../../prices.ts';

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { adminClient } from '../../../admin/client.ts';
-import { applyStop } from '../../../cli/stop/commands.ts';
-import type { StopAction } from '../../../core/stop/stop-act.ts';
+import { applyStop } from '../../../cli/stops/commands.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
@@ -11,10 +11,10 @@ import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { ControlStops } from '../../../sidecar/control/control-stops.ts';
-import { actionOf } from '../../core/stop/acts.ts';
+import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
-import { loop, poll, watching } from '../../sidecar/runaways/loops.ts';
+import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';
 import { createState } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';

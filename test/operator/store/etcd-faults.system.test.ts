@@ -8,7 +8,7 @@ import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { EtcdWatcher, type EtcdWatcherPace } from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
-import { startRelay } from '../../sidecar/grpc-api/relay.ts';
+import { startRelay } from '../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, startEtcd } from './etcd.ts';
 

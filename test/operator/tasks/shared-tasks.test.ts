@@ -4,7 +4,7 @@ import type { Store } from '../../../operator/store/store.ts';
 import { putTask, TASKS_PREFIX, toTaskEntry } from '../../../operator/tasks/task-layout.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { sampleTask } from '../../core/task/sample-task.ts';
+import { sampleTask } from '../../core/tasks/sample-task.ts';
 import { startScripted } from '../../sidecar/control/controlled.ts';
 import { startRecorder, startTaskSidecar, startWorld, taskPolicy } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';

@@ -1,14 +1,14 @@
 // Invented teams at one moment, for the tests and the pictures of the page.
 
-import type { Approval } from '../../../core/approval/approval.ts';
+import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Unit } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageState, PolicyEdit } from '../../../core/page/page-source.ts';
-import { toQuarantineAction } from '../../../core/runaway/quarantine.ts';
-import type { StopAction } from '../../../core/stop/stop-act.ts';
+import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
 
 /** Monday 14 December 2026, 14:32, in UTC, which is also the zone of the browser. */
 export const NOW_MS = Date.UTC(2026, 11, 14, 14, 32);

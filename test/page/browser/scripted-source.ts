@@ -1,16 +1,16 @@
 // What the page reads and changes, in plain lists. Stops and answers follow the laws of core.
 
 import type { StopResult } from '../../../admin/admin.ts';
-import type { Approval, PersonAnswer } from '../../../core/approval/approval.ts';
-import { type AnswerOutcome, answer } from '../../../core/approval/approval-list.ts';
-import { toExtraAmount } from '../../../core/approval/budget-question.ts';
-import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/extra/budget-act.ts';
-import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/extra/budget-search.ts';
+import type { Approval, PersonAnswer } from '../../../core/approvals/approval.ts';
+import { type AnswerOutcome, answer } from '../../../core/approvals/approval-list.ts';
+import { toExtraAmount } from '../../../core/approvals/budget-question.ts';
+import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/budgets/budget-action.ts';
+import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { ActionHistory, PageState } from '../../../core/page/page-source.ts';
 import { toAmountOf } from '../../../core/policy/value/amount.ts';
-import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core/stop/stop-act.ts';
+import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core/stops/stop-action.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import type { PageSource } from '../../../page/server/page-source.ts';
 import type { Clock } from '../../../runtime/clock.ts';

@@ -2,9 +2,9 @@
 
 import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
+import { agentUrl } from '../../../common/agent-env/base-urls.ts';
 import type { Totals } from '../../../examples/provider/meter.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
-import { agentUrl } from '../../../wire/base-urls.ts';
 import { startOnTerminal } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { middayZone } from '../../midday-zone.ts';

@@ -13,10 +13,10 @@ import {
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 import { middayZone } from '../../midday-zone.ts';
-import { PERSON, pay, payments } from '../../sidecar/approvals/world.ts';
+import { untilClear } from '../../sidecar/front-ends/http/books.ts';
 import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
-import { untilClear } from '../../sidecar/http-proxy/books.ts';
-import { start } from '../../sidecar/model-tools/forms.ts';
+import { PERSON, pay, payments } from '../../sidecar/steps/approvals/world.ts';
+import { start } from '../../sidecar/steps/model-tools/forms.ts';
 import { until } from '../../sidecar/until.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { pageAt } from './page-client.ts';

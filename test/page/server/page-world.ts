@@ -1,12 +1,12 @@
 // The page's server on a source in memory, with a clock that stands still.
 
 import { onTestFinished } from 'vitest';
-import { answer } from '../../../core/approval/approval-list.ts';
-import type { BudgetAction } from '../../../core/extra/budget-act.ts';
+import { answer } from '../../../core/approvals/approval-list.ts';
+import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
 import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';
 import type { ActionHistory, PageState } from '../../../core/page/page-source.ts';
-import { applyAction, type StopAction } from '../../../core/stop/stop-act.ts';
+import { applyAction, type StopAction } from '../../../core/stops/stop-action.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
 import { createPageServer } from '../../../page/server/page-server.ts';
 import type { PageSource } from '../../../page/server/page-source.ts';

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { ABORTS } from '../../storm.ts';
+import { readGauges, readMetric } from '../front-ends/http/books.ts';
 import { policyOf } from '../governed.ts';
-import { readGauges, readMetric } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { govern, listTasks } from './world.ts';
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { readRecord, readUsed } from '../front-ends/http/books.ts';
 import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
-import { readRecord, readUsed } from '../http-proxy/books.ts';
 import { startAgent } from './agent.ts';
 import { ask, begin, connect, DIALECTS, govern, toMessage } from './world.ts';
 

@@ -1,13 +1,13 @@
 // The ends of a remote task that take too long for a real clock.
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { MAX_TTL_MS } from '../../../core/task/task.ts';
+import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import type { A2aNews } from '../../../sidecar/a2a/answer.ts';
 import { Delegations, LINGER_MS } from '../../../sidecar/a2a/delegations.ts';
 import { RemoteTasks } from '../../../sidecar/a2a/remote-task.ts';
-import { createMetrics } from '../../../sidecar/metrics.ts';
+import { createMetrics } from '../../../sidecar/call/metrics.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
 import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import { Tasks } from '../../../sidecar/tasks/tasks.ts';

@@ -2,8 +2,8 @@
 
 import { TaskState } from '@a2a-js/sdk';
 import { describe, expect, it } from 'vitest';
+import { readGauges, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { readGauges, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { type AgentOptions, startAgent } from './agent.ts';
 import { type Binding, begin, connect, DIALECTS, govern, listTasks, toMessage } from './world.ts';

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { askChat, chatBody } from '../http-proxy/chat.ts';
 import { until } from '../until.ts';
 import { call, callMany, startControlled } from './controlled.ts';
 

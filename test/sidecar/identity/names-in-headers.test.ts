@@ -3,11 +3,11 @@
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { expect, it, onTestFinished } from 'vitest';
+import { CHAT, startWorld as startGrpcWorld } from '../front-ends/grpc/world.ts';
+import { chatBody } from '../front-ends/http/chat.ts';
+import { connect, RESPONSES, startWorld as startSocketWorld } from '../front-ends/websocket/world.ts';
 import { policyOf } from '../governed.ts';
-import { CHAT, startWorld as startGrpcWorld } from '../grpc-api/world.ts';
-import { chatBody } from '../http-proxy/chat.ts';
 import { startWorld as startTaskWorld } from '../tasks/world.ts';
-import { connect, RESPONSES, startWorld as startSocketWorld } from '../websocket/world.ts';
 
 const ONE_EACH = policyOf([
   '{name: own, per: [user], unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',

@@ -7,7 +7,7 @@ import { contradictsBody, findToolCall, readMcp } from '../../../sidecar/mcp/mes
 import { editLists } from '../../../sidecar/mcp/own-responses.ts';
 import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../sidecar/protocol/json/json.ts';
-import { MessageStream } from '../../../sidecar/response/edited-response.ts';
+import { MessageStream } from '../../../sidecar/protocol/response/edited-response.ts';
 import { damaged } from '../../damaged-text.ts';
 import { rpcResult, toolCall } from '../../mcp/messages.ts';
 import { inPieces } from '../protocol/cuts.ts';

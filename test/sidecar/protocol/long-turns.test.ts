@@ -6,7 +6,7 @@ import { STEP_BYTES } from '../../../sidecar/protocol/json/json-outline.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
-import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+import { historyOf, POLL, type Step } from '../steps/runaways/loops.ts';
 import { turnSteps } from './turn-of.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };

@@ -4,7 +4,7 @@ import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
-import { historyOf, POLL, type Step } from '../runaways/loops.ts';
+import { historyOf, POLL, type Step } from '../steps/runaways/loops.ts';
 import { readTurn } from './turn-of.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };

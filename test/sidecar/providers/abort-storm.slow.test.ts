@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { ABORTS } from '../../storm.ts';
+import { readGauges, readMetric, untilNothingOpen } from '../front-ends/http/books.ts';
+import { chunk, requestOf } from '../front-ends/http/raw-client.ts';
 import { policyOf, startGoverned } from '../governed.ts';
-import { readGauges, readMetric, untilNothingOpen } from '../http-proxy/books.ts';
-import { chunk, requestOf } from '../http-proxy/raw-client.ts';
 import { FORM_TYPE, toFormBody } from '../protocol/media/form-body.ts';
 import { until } from '../until.ts';
 

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
+import { readRecord, readUsed } from '../front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../governed.ts';
-import { readRecord, readUsed } from '../http-proxy/books.ts';
 import { post } from './world.ts';
 
 const BUDGETS = [

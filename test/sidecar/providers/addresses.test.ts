@@ -10,9 +10,13 @@ import {
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
 import { upstreams } from '../../../runtime/name-parsers.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../../../sidecar/http1/dispatcher.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { REGIONS } from '../../../sidecar/protocol/vertex/regions.ts';
+import type {
+  Dispatcher,
+  OutgoingRequest,
+  ResponseHandler,
+} from '../../../sidecar/transport/http1/dispatcher.ts';
 import { parseTarget } from '../../../sidecar/upstream/target.ts';
 import { RegionalDispatcher } from '../../../sidecar/upstream/upstream.ts';
 import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';

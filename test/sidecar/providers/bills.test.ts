@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { readEntry, readRecord } from '../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
-import { readEntry, readRecord } from '../http-proxy/books.ts';
 import { chunkOf, frameOf } from '../protocol/bedrock/mock/answers.ts';
 import { post } from './world.ts';
 

@@ -2,8 +2,8 @@
 
 import { Ollama } from 'ollama';
 import { describe, expect, it } from 'vitest';
+import { readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf } from '../governed.ts';
-import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { SDKS } from './sdks.ts';
 import { post, startWorld } from './world.ts';

@@ -2,8 +2,8 @@
 
 import { Ollama } from 'ollama';
 import { expect, it } from 'vitest';
+import { untilHeld } from '../front-ends/http/books.ts';
 import { policyOf } from '../governed.ts';
-import { untilHeld } from '../http-proxy/books.ts';
 import { post, startWorld } from './world.ts';
 
 const ASKED = { model: 'qwen3', messages: [] };

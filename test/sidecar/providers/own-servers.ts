@@ -6,9 +6,9 @@ import { json } from 'node:stream/consumers';
 import { createGunzip, gzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { upstreams } from '../../../runtime/name-parsers.ts';
-import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import { untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../governed.ts';
-import { untilNothingOpen } from '../http-proxy/books.ts';
 import { post } from './world.ts';
 
 export type Body = Readonly<Record<string, unknown>>;

@@ -2,7 +2,6 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { IncomingAnswer } from '../../../sidecar/model-tools/incoming-answer.ts';
 import { applySplices } from '../../../sidecar/protocol/json/body-splice.ts';
 import { chat, generate } from '../../../sidecar/protocol/ollama/native/endpoint.ts';
 import { tools } from '../../../sidecar/protocol/ollama/native/tools/dialect.ts';
@@ -10,6 +9,7 @@ import { embeddings } from '../../../sidecar/protocol/openai/embeddings/endpoint
 import type { Endpoint, UsageReader } from '../../../sidecar/protocol/protocol.ts';
 import { UnreadableAnswer } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { predictEmbeddings } from '../../../sidecar/protocol/vertex/embeddings/endpoint.ts';
+import { IncomingAnswer } from '../../../sidecar/steps/model-tools/incoming-answer.ts';
 import { damaged } from '../../damaged-text.ts';
 import { cutsOf } from '../protocol/cuts.ts';
 

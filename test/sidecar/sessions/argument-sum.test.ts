@@ -2,14 +2,14 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
-import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/observe/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { startControlled } from '../control/controlled.ts';
+import { refused } from '../front-ends/grpc/limits-client.ts';
+import { startWorld, TOOL } from '../front-ends/grpc/world.ts';
+import { readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { refused } from '../grpc-api/limits-client.ts';
-import { startWorld, TOOL } from '../grpc-api/world.ts';
-import { readUsed } from '../http-proxy/books.ts';
-import { ask, HEADERS, PLAIN, startScripted } from '../model-tools/forms.ts';
+import { ask, HEADERS, PLAIN, startScripted } from '../steps/model-tools/forms.ts';
 import { until } from '../until.ts';
 
 const TOTAL = 'budget: {limit: 100, period: Total}';

@@ -3,11 +3,11 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { REMEMBERED_SUBAGENTS, SubagentTree } from '../../../sidecar/identity/subagent-tree.ts';
-import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
+import type { LogEntry } from '../../../sidecar/observe/records/decision-log.ts';
 import { call } from '../control/controlled.ts';
+import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { askChat, chatBody } from '../http-proxy/chat.ts';
-import { PLAIN, post, start } from '../model-tools/forms.ts';
+import { PLAIN, post, start } from '../steps/model-tools/forms.ts';
 import { until } from '../until.ts';
 
 type Headers = Record<string, string>;

@@ -9,9 +9,9 @@ import { ControlWorld } from '../../operator/control-world.ts';
 import { dollarsAt } from '../../price-server.ts';
 import { SILENT } from '../../silent-log.ts';
 import { startControlled } from '../control/controlled.ts';
+import { readRecord } from '../front-ends/http/books.ts';
+import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { readRecord } from '../http-proxy/books.ts';
-import { askChat, chatBody } from '../http-proxy/chat.ts';
 import { createIssuer } from '../identity/token-issuer.ts';
 import { until } from '../until.ts';
 

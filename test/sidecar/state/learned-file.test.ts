@@ -2,10 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
-import { readLearned, writeLearned } from '../../../sidecar/usage-store/learned-file.ts';
+import { readLearned, writeLearned } from '../../../sidecar/state/learned-file.ts';
 import { createFolder, type Folder } from '../../folder.ts';
+import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { policyOf } from '../governed.ts';
-import { askChat, chatBody } from '../http-proxy/chat.ts';
 import { startSidecarProcess } from '../sidecar-process.ts';
 
 const USAGE = { inputTokens: 10, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 40 };

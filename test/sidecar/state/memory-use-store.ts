@@ -1,7 +1,7 @@
 // A use store that forgets everything with the process: what the contract is compared with.
 
 import type { BucketName, UseRecord } from '../../../core/key/durable-use.ts';
-import type { UseStore } from '../../../sidecar/usage-store/use-store.ts';
+import type { UseStore } from '../../../sidecar/state/use-store.ts';
 
 function nameOf({ ruleId, kind, key }: BucketName): string {
   return JSON.stringify([ruleId, kind, key]);

@@ -2,8 +2,8 @@ import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, writ
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
-import { openSqliteUseStore } from '../../../sidecar/usage-store/persistent-usage.ts';
-import type { UseStore } from '../../../sidecar/usage-store/use-store.ts';
+import { openSqliteUseStore } from '../../../sidecar/state/persistent-usage.ts';
+import type { UseStore } from '../../../sidecar/state/use-store.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { createMemoryUseStore } from './memory-use-store.ts';
 

@@ -2,10 +2,10 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { PATIENT, PERSON, personAt } from '../approvals/world.ts';
 import { policyOf } from '../governed.ts';
-import { ask, HEADERS, PLAIN, post, startScripted } from '../model-tools/forms.ts';
 import { until } from '../until.ts';
+import { PATIENT, PERSON, personAt } from './approvals/world.ts';
+import { ask, HEADERS, PLAIN, post, startScripted } from './model-tools/forms.ts';
 
 const ALONE = '{name: alone, unit: Concurrency, max: 1}';
 const DELETES = {

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { TASK_WRITES, type TaskWrite } from '../../../core/task/task.ts';
+import { TASK_WRITES, type TaskWrite } from '../../../core/tasks/task.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { Secret } from '../../../runtime/secret.ts';

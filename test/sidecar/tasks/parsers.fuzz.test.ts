@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parseTask } from '../../../core/task/parse-task.ts';
-import { toStatusMessage } from '../../../core/task/task-text.ts';
+import { parseTask } from '../../../core/tasks/parse-task.ts';
+import { toStatusMessage } from '../../../core/tasks/task-text.ts';
 import { EventCursor, toOutcome } from '../../../sidecar/mcp/resumable-response.ts';
 import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/mcp/tasks.ts';
 import { parsePrefer } from '../../../sidecar/tasks/http/prefer.ts';
-import { sampleTask } from '../../core/task/sample-task.ts';
+import { sampleTask } from '../../core/tasks/sample-task.ts';
 
 const textOf = (...pieces: string[]) =>
   fc.string({ unit: fc.oneof(fc.constantFrom(...pieces), fc.string({ maxLength: 1 })) });

@@ -3,19 +3,19 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SharedCapacity } from '../../../core/common/member-share.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { LEASE_MS } from '../../../core/task/task.ts';
+import { LEASE_MS } from '../../../core/tasks/task.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { stopping } from '../../../sidecar/call/denials.ts';
-import type { RequestHead } from '../../../sidecar/http1/head.ts';
-import type { Messages } from '../../../sidecar/http1/request-handler.ts';
-import { createMetrics } from '../../../sidecar/metrics.ts';
-import { sendResponse, toJsonResponse } from '../../../sidecar/response/send-response.ts';
+import { createMetrics } from '../../../sidecar/call/metrics.ts';
+import { sendResponse, toJsonResponse } from '../../../sidecar/protocol/response/send-response.ts';
 import { BufferedResponse } from '../../../sidecar/tasks/buffered-response.ts';
 import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
 import { Spool, TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import type { TaskRequest } from '../../../sidecar/tasks/task-request.ts';
-import { sampleTask, WORKER } from '../../core/task/sample-task.ts';
+import type { RequestHead } from '../../../sidecar/transport/http1/head.ts';
+import type { Messages } from '../../../sidecar/transport/http1/request-handler.ts';
+import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 

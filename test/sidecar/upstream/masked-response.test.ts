@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Fields } from '../../../sidecar/http1/fields.ts';
+import type { Fields } from '../../../sidecar/transport/http1/fields.ts';
 import { MaskedResponse } from '../../../sidecar/upstream/keyed-dispatcher.ts';
 
 const KEY = 'sk-sk-0123456789sk';

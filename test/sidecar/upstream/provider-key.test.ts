@@ -5,13 +5,13 @@ import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { KEY_PLACEHOLDER } from '../../../wire/key-placeholder.ts';
+import { KEY_PLACEHOLDER } from '../../../common/agent-env/key-placeholder.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
+import { readRecord, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
+import { chatBody } from '../front-ends/http/chat.ts';
+import { createScriptedUpstream, everyUpstream } from '../front-ends/http/scripted-upstream.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
-import { readRecord, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
-import { chatBody } from '../http-proxy/chat.ts';
-import { createScriptedUpstream, everyUpstream } from '../http-proxy/scripted-upstream.ts';
 
 const POLICIES = policyOf(['{name: tokens, unit: TotalTokens, rates: [{limit: 100000, window: 744h}]}']);
 const PROVIDERS = ['openai', 'anthropic', 'gemini'];

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createProxyDispatcher, type UpstreamProxy } from '../../../sidecar/upstream/proxy-dispatcher.ts';
-import { createScriptedUpstream, type ScriptedUpstream } from '../http-proxy/scripted-upstream.ts';
-import { OK, POOL_OPTIONS, send } from '../http1/transfers.ts';
+import { createScriptedUpstream, type ScriptedUpstream } from '../front-ends/http/scripted-upstream.ts';
+import { OK, POOL_OPTIONS, send } from '../transport/http1/transfers.ts';
 
 /** It is the upstream and the proxy: the request line shows as which it was asked. */
 let server: ScriptedUpstream;

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { createSecureServer } from 'node:http2';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../runtime/listen.ts';
-import { IncomingBody } from '../../../sidecar/http1/incoming-body.ts';
+import { IncomingBody } from '../../../sidecar/transport/http1/incoming-body.ts';
 import { createProxyDispatcher } from '../../../sidecar/upstream/proxy-dispatcher.ts';
 import { createAuthority } from '../../certificate.ts';
-import { POOL_OPTIONS, send } from '../http1/transfers.ts';
+import { POOL_OPTIONS, send } from '../transport/http1/transfers.ts';
 
 describe('an upload to a server of HTTP/2', () => {
   it('raises no uncaught error when it is aborted during the handshake', async () => {

@@ -11,8 +11,8 @@ import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';
+import { chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
-import { chatBody } from '../http-proxy/chat.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1h}]}']);
 

@@ -29,7 +29,7 @@ export type ApprovalRequest = Message<"flyball.v1.ApprovalRequest"> & {
   number: number;
 
   /**
-   * The question as JSON: core/approval/parse-approval.ts. Opens an approval request unless one exists. If empty,
+   * The question as JSON: core/approvals/parse-approval.ts. Opens an approval request unless one exists. If empty,
    * returns the approval that `claim` took.
    *
    * @generated from field: string question = 2;

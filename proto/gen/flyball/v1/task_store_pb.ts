@@ -181,7 +181,7 @@ export const TaskKeySchema: GenMessage<TaskKey> = /*@__PURE__*/
  */
 export type StoredTask = Message<"flyball.v1.StoredTask"> & {
   /**
-   * The task as JSON, at most 4,096 characters: core/task/parse-task.ts.
+   * The task as JSON, at most 4,096 characters: core/tasks/parse-task.ts.
    *
    * @generated from field: string json = 1;
    */

@@ -3,7 +3,7 @@
 // lifetime of cache writes, compaction), so it is preferred.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { type Fields, fieldValue, NO_FIELDS } from '../../../http1/fields.ts';
+import { type Fields, fieldValue, NO_FIELDS } from '../../../transport/http1/fields.ts';
 import { MessageUsage } from '../../anthropic/messages/message-usage.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';

@@ -2,7 +2,7 @@
 // when the provider accepts it.
 
 import type { Sold } from '../../../../core/call/usage.ts';
-import { exactly } from '../../../../core/price/quote.ts';
+import { exactly } from '../../../../core/prices/quote.ts';
 import { mediaEndpoint, NO_REPORT } from '../../media/media-endpoint.ts';
 import { countOf, type MediaFields, wordOf } from '../../media/media-fields.ts';
 import type { Endpoint } from '../../protocol.ts';

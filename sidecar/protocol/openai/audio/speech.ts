@@ -1,7 +1,7 @@
 // The `Endpoint` for POST /audio/speech.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { exactly, NO_TOKENS } from '../../../../core/price/quote.ts';
+import { exactly, NO_TOKENS } from '../../../../core/prices/quote.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { type MediaFields, wordOf } from '../../media/media-fields.ts';
 import { createAudioReader } from './usage.ts';

@@ -1,7 +1,7 @@
 // The `Endpoint`s for POST /audio/transcriptions and /audio/translations.
 
 import type { Sold, Usage } from '../../../../core/call/usage.ts';
-import { exactly, NO_TOKENS, type Quote } from '../../../../core/price/quote.ts';
+import { exactly, NO_TOKENS, type Quote } from '../../../../core/prices/quote.ts';
 import { audioMsOf } from '../../media/audio-length.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { type MediaFields, wordOf } from '../../media/media-fields.ts';

@@ -1,7 +1,7 @@
 // Reads the usage from the answers of the audio API: tokens, or the seconds of a recording.
 
 import type { Sold, Usage } from '../../../../core/call/usage.ts';
-import { NO_TOKENS } from '../../../../core/price/quote.ts';
+import { NO_TOKENS } from '../../../../core/prices/quote.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';

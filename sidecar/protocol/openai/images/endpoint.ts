@@ -1,7 +1,7 @@
 // The `Endpoint` for POST /images/generations, /images/edits and /images/variations.
 
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
-import { exactly, NO_TOKENS, type Quoted } from '../../../../core/price/quote.ts';
+import { exactly, NO_TOKENS, type Quoted } from '../../../../core/prices/quote.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';

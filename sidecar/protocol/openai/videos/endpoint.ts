@@ -1,6 +1,6 @@
 // The `Endpoint` for POST /videos. The request fixes the price, so a video is charged when the provider accepts it.
 
-import { exactly } from '../../../../core/price/quote.ts';
+import { exactly } from '../../../../core/prices/quote.ts';
 import { mediaEndpoint, NO_REPORT } from '../../media/media-endpoint.ts';
 import { countOf, wordOf } from '../../media/media-fields.ts';
 

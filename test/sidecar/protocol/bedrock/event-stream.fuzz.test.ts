@@ -8,7 +8,7 @@ import { bedrock } from '../../../../sidecar/protocol/bedrock/protocol.ts';
 import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
 import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
 import { readSignature } from '../../../../sidecar/upstream/aws/signature.ts';
-import { openGuarded } from '../../model-tools/recorded-response.ts';
+import { openGuarded } from '../../steps/model-tools/recorded-response.ts';
 import { cutAt, inPieces } from '../cuts.ts';
 import { anthropicAnswer, CODEC, chunkOf, converseAnswer, frameOf, llamaAnswer } from './mock/answers.ts';
 

@@ -1,10 +1,10 @@
 import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
 import { InvokeModelWithBidirectionalStreamCommand } from '@aws-sdk/client-bedrock-runtime';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { OutgoingRequest } from '../../../../sidecar/http1/dispatcher.ts';
+import { KEY_PLACEHOLDER } from '../../../../common/agent-env/key-placeholder.ts';
+import type { OutgoingRequest } from '../../../../sidecar/transport/http1/dispatcher.ts';
 import { AwsSigner } from '../../../../sidecar/upstream/aws/aws-signer.ts';
 import { hashBody, readSignature, sign, toSigningTime } from '../../../../sidecar/upstream/aws/signature.ts';
-import { KEY_PLACEHOLDER } from '../../../../wire/key-placeholder.ts';
 import { createFolder } from '../../../folder.ts';
 import { awsEnvironment, converse, governBedrock, HELLO } from './governed-bedrock.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from './mock/signature.ts';

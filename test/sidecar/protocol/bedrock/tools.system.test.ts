@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { tools as converseTools } from '../../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
 import { inFrames } from '../../../../sidecar/protocol/bedrock/event-stream/framing.ts';
 import { policyOf } from '../../governed.ts';
-import { watching } from '../../runaways/loops.ts';
+import { watching } from '../../steps/runaways/loops.ts';
 import { askBoto3 } from './boto3.ts';
 import { CLAUDE, converse, governBedrock, HELLO, invoke, ROOMY } from './governed-bedrock.ts';
 import { ANSWER } from './mock/bedrock.ts';

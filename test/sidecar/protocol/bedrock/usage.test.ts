@@ -2,8 +2,8 @@ import { AnthropicBedrock, AnthropicBedrockMantle } from '@anthropic-ai/bedrock-
 import { CountTokensCommand } from '@aws-sdk/client-bedrock-runtime';
 import { BedrockOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
+import { readRecord, untilNothingOpen } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
-import { readRecord, untilNothingOpen } from '../../http-proxy/books.ts';
 import {
   CLAUDE,
   converse,

@@ -10,8 +10,14 @@ import Groq from 'groq-sdk';
 import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { ABORTS } from '../../../storm.ts';
+import {
+  readGauges,
+  readMetric,
+  readRecord,
+  readUsed,
+  untilNothingOpen,
+} from '../../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '../../http-proxy/books.ts';
 import { FORM_TYPE, toFormBody } from './form-body.ts';
 import { type MediaProvider, startMediaProvider } from './media-provider.ts';
 import { mp3Of, wavOf } from './recordings.ts';

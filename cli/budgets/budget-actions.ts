@@ -1,0 +1,197 @@
+// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`.
+
+import { randomBytes } from 'node:crypto';
+import { ACTION_ID, type BudgetChange, isDone } from '../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { type BudgetSearch, type FoundBudgets, isNamed } from '../../core/budgets/budget-search.ts';
+import { isWriteOff } from '../../core/budgets/write-off.ts';
+import { KEY_PARTS } from '../../core/call/call.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
+import { parseAmount } from '../../core/policy/value/amount.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, string } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
+import { tableLines } from '../terminal/table.ts';
+import {
+  describeBucket,
+  describeDone,
+  describeFailure,
+  HISTORY_HEAD,
+  toGiveBacks,
+  toHistoryRow,
+} from './budget-words.ts';
+import type { BudgetAdmin } from './machine-budgets.ts';
+
+const keyFlag = (part: string) => ({
+  flag: `--${part}`,
+  parser: string('NAME'),
+  doc: `The ${part}, where the budget is per ${part}.`,
+});
+
+export const BUDGET_FLAGS = {
+  agent: keyFlag('agent'),
+  user: keyFlag('user'),
+  session: keyFlag('session'),
+  tool: keyFlag('tool'),
+  model: keyFlag('model'),
+  upstream: keyFlag('upstream'),
+  pod: keyFlag('pod'),
+  tenant: keyFlag('tenant'),
+  id: {
+    flag: '--id',
+    parser: string('ID'),
+    doc: 'A repeat with the same id changes nothing; by default a new one.',
+  },
+  reason: {
+    flag: '--reason',
+    parser: string('TEXT'),
+    doc: `Kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each act.' },
+} as const;
+
+type Flags = SettingsOf<typeof BUDGET_FLAGS>;
+
+const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
+
+/** The usage lines of the command, each followed by the flags in `place`. */
+export function toUsage(place: string): string[] {
+  return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
+}
+
+export const BUDGET_DESCRIPTION =
+  'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
+  'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/budgets.md.';
+
+/** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
+export type BudgetArguments = {
+  readonly verb: keyof typeof FORMS;
+  readonly limit: string;
+  readonly value: string;
+};
+
+/** The user who runs the command, the budgets, and the terminal for messages. */
+export type BudgetActor = {
+  readonly by: string;
+  readonly admin: BudgetAdmin;
+  readonly terminal: Terminal;
+  /** Builds the whole command line for these arguments. */
+  toCommand(words: string): string;
+};
+
+/** Parses the arguments. Throws a Problem (INVALID) unless they match one of the usage lines. */
+export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
+  const [word, limit = '', value = ''] = words;
+  const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
+  if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
+  if (words.length !== FORMS[verb].split(' ').length)
+    throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
+  if (
+    [id, verb === 'undo' ? value : undefined].some((given) => given !== undefined && !ACTION_ID.test(given))
+  )
+    throw new Problem('INVALID', 'an id has 1 to 64 letters, digits, and any of _ . : -');
+  if (reason.length > MAX_REASON_LENGTH)
+    throw new Problem(
+      'INVALID',
+      `--reason has ${reason.length} characters: shorten it to ${MAX_REASON_LENGTH}`,
+    );
+  return { verb, limit, value };
+}
+
+/** A random id, for a change without --id. */
+export function createActionId(): string {
+  return randomBytes(6).toString('hex');
+}
+
+/** Resolves to the exit code; rejects with a Problem that says what to do. */
+export async function runBudgetCommand(
+  actor: BudgetActor,
+  wish: BudgetArguments,
+  flags: Flags,
+): Promise<number> {
+  if (wish.verb === 'history') return listHistory(actor, flags);
+  const { by, admin, terminal, toCommand } = actor;
+  const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
+  const search = { limit: wish.limit, key: Object.fromEntries(given) };
+  const bucket = chooseBucket(await admin.findBudgets(search), search);
+  const { id = createActionId(), reason = '' } = flags;
+  const action = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
+  const result = await admin.changeBudget(action);
+  if (flags.json) terminal.out(`${JSON.stringify({ act: action, result })}\n`);
+  if (!isDone(result)) {
+    terminal.err(`${describeFailure(action, result.outcome)}\n`);
+    return result.outcome === 'pending' ? EXIT.failed : EXIT.problems;
+  }
+  const undo =
+    action.kind === 'undo'
+      ? ''
+      : `To take back what is unspent: ${toCommand(`undo ${describeBucket(bucket)} ${id}`)}\n`;
+  if (!flags.json) terminal.out(`${describeDone(action, result)}\n${undo}`);
+  return EXIT.ok;
+}
+
+async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
+  const records = await admin.budgetHistory();
+  const rules = records.some(isWriteOff) ? (await admin.findBudgets({ limit: '', key: {} })).rules : [];
+  const commands = new Map(
+    Array.from(toGiveBacks(records, Date.now(), rules), ([id, words]) => [id, toCommand(words)]),
+  );
+  const shape = { head: HISTORY_HEAD, words: HISTORY_HEAD.length };
+  const lines = json
+    ? records.map((record) => JSON.stringify({ ...record, giveBack: commands.get(record.act.id) }))
+    : [
+        ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
+        // Below the table, where no command is wrapped.
+        ...Array.from(
+          commands,
+          ([id, command]) => `To give back ${id}, if its sidecar has not spent it: ${command}`,
+        ),
+      ];
+  if (records.length === 0) terminal.err('no budget has been changed\n');
+  else terminal.out(`${lines.join('\n')}\n`);
+  return EXIT.ok;
+}
+
+/**
+ * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
+ * one is meant.
+ */
+function chooseBucket(
+  { rules, buckets, place = 'at the control plane' }: FoundBudgets & { readonly place?: string },
+  { limit }: BudgetSearch,
+): BucketName {
+  const isDouble = (bucket: BucketName): boolean =>
+    bucket.key[0] === 'claimed' &&
+    buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));
+  const [first, ...others] = buckets.filter((bucket) => !isDouble(bucket));
+  if (first !== undefined && others.length === 0) return first;
+  if (first !== undefined)
+    throw new Problem(
+      'INVALID',
+      `name one key, such as:\n  ${[first, ...others].map(describeBucket).join('\n  ')}`,
+    );
+  const rule = rules.find((id) => isNamed(id, limit));
+  const names = [...new Set(rules.map((id) => partsOfRule(id).name))].slice(0, 20).join(', ') || 'none';
+  const message =
+    rule === undefined
+      ? `no budget "${limit}" is known ${place}; known are: ${names}`
+      : `no call has used such a key of ${limit} ${place}; it is per [${partsOfRule(rule).per.join(', ')}]`;
+  throw new Problem('INVALID', toPrintable(message, 2_048));
+}
+
+function valuesText({ ruleId, key }: BucketName): string {
+  return JSON.stringify([ruleId, key.slice(2)]);
+}
+
+function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): BudgetChange {
+  if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
+  const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
+  if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);
+  if (amount.steps === 0) throw new Problem('INVALID', 'the amount must be more than 0');
+  return { kind: 'add', units: amount.steps };
+}

@@ -1,0 +1,93 @@
+// Formats extra amounts and resets of budgets for messages.
+
+import {
+  type BudgetAction,
+  type BudgetDone,
+  type BudgetFailure,
+  isDone,
+} from '../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { toSearchWords } from '../../core/budgets/budget-search.ts';
+import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/budgets/write-off.ts';
+import { toTimestamp } from '../../core/common/timestamp.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+
+const MAX_LINE = 2_048;
+
+const FAILURES: Readonly<Record<BudgetFailure, string>> = {
+  unknown: 'this budget is not active any more',
+  forbidden: 'its limit is 0, which forbids every call: edit the policy',
+  overflow:
+    'there are more keys than are counted apart, and this one shares its bucket with others: edit the policy',
+  'too-large': 'the amount is too large to count exactly: give a smaller one',
+  expired: 'its period has ended meanwhile',
+  'no-such-act': 'nothing with this id is known of this key in its period: see the command budget history',
+  spent: 'all of it is spent, held by open calls, or taken back already',
+  pending: 'it is not saved yet, and may still happen',
+};
+
+/** Why a change had no effect, and what to do. */
+export function describeFailure({ bucket, id }: BudgetAction, failure: BudgetFailure): string {
+  const again = failure === 'pending' ? `: repeat the command with --id ${id}` : '';
+  return `${describeBucket(bucket)}: ${FAILURES[failure]}${again}`;
+}
+
+/** Two lines: what has changed, and the status of the budget. */
+export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDone): string {
+  const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
+    (steps) => amountOf(bucket, steps),
+  );
+  const what = { add: `has ${units} more`, reset: 'is reset', undo: `has ${units} less` }[kind];
+  const first =
+    done.outcome === 'repeated'
+      ? `${id} was done before, and nothing has changed`
+      : `${describeBucket(bucket)} ${what}`;
+  return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
+}
+
+/** Like `describeDone`, in one line and with the user who made the change. */
+export function describeChange(action: BudgetAction, done: BudgetDone): string {
+  return toPrintable(`by ${action.by}: ${describeDone(action, done).replace('\n', '; ')}`, MAX_LINE);
+}
+
+/** `default/team/day --agent coder`, for a POSIX shell. */
+export function describeBucket(bucket: BucketName): string {
+  return toPrintable(toSearchWords(bucket), MAX_LINE);
+}
+
+export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
+
+/** A row of the history, with the columns of HISTORY_HEAD. */
+export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
+  const { atMs, by, bucket, id, reason } = action;
+  const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
+  const what = action.kind === 'undo' ? `undo ${action.of}` : action.kind;
+  const cells = [toTimestamp(atMs - (atMs % 1_000)), by, what, describeBucket(bucket), amount, id, reason];
+  return cells.map((cell) => toPrintable(cell, MAX_LINE));
+}
+
+/**
+ * The arguments that give back each write-off, by its id: unless that was done, its period is over, or its budget is
+ * not among the active `rules`. An edited budget may have the same name, and has lost nothing.
+ */
+export function toGiveBacks(
+  records: readonly HistoryRecord[],
+  wallMs: number,
+  rules: readonly string[],
+): Map<string, string> {
+  const ids = new Set(records.map(({ act: action }) => action.id));
+  const giveBacks = new Map<string, string>();
+  for (const writeOff of records.filter(isWriteOff)) {
+    const words = toGiveBackWords(writeOff);
+    const isCounted = wallMs < writeOff.act.periodEndMs && rules.includes(writeOff.act.bucket.ruleId);
+    if (words !== undefined && isCounted && !ids.has(giveBackId(writeOff)))
+      giveBacks.set(writeOff.act.id, toPrintable(words, MAX_LINE));
+  }
+  return giveBacks;
+}
+
+function amountOf({ ruleId }: BucketName, steps: number): string {
+  return String(toAmountOf(partsOfRule(ruleId).unit ?? 'Requests', steps));
+}

@@ -1,0 +1,84 @@
+// `budget`.
+
+import { quoted } from '../../core/stops/target-words.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { string } from '../../runtime/setting-parsers.ts';
+import { checkHasState } from '../command/state-folder.ts';
+import { adminCommand, controlFlag } from '../command/target.ts';
+import {
+  BUDGET_DESCRIPTION,
+  BUDGET_FLAGS,
+  readBudgetArguments,
+  runBudgetCommand,
+  toUsage,
+} from './budget-actions.ts';
+import { machineBudgets } from './machine-budgets.ts';
+
+const PLACE = {
+  ...controlFlag(
+    'The health address of any control replica: for its budgets, instead of those of this machine.',
+  ),
+  state: { flag: '--state', parser: string('DIR'), doc: 'The directory that run or serve was given.' },
+  pid: {
+    flag: '--pid',
+    parser: string('PID'),
+    doc: 'The run or serve, where several have a budget of this name.',
+  },
+} as const;
+
+/** The flags that only one of the programs has. */
+type Place = { readonly [Flag in 'state' | 'pid' | 'namespace']?: string | undefined };
+
+export const budget = adminCommand({
+  name: 'budget',
+  summary: 'add a one-time amount to a budget, or reset it',
+  group: 'intervene',
+  exitCodes: { 1: 'the change was rejected' },
+  flyball: {
+    usage: toUsage('[--control URL]'),
+    description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs the code that its terminal showed. It is read from standard input.`,
+    examples: [
+      ['flyball budget add budget/day 2.50 --agent coder', '$2.50 more for coder today'],
+      ['flyball budget reset budget/day --agent coder', 'its whole limit is left again'],
+      ['flyball budget history', 'who gave what, newest last'],
+    ],
+    table: { ...BUDGET_FLAGS, ...PLACE },
+  },
+  kubectl: {
+    usage: toUsage('[-n NAMESPACE]'),
+    description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. It needs the right to forward ports to an operator.`,
+    examples: [
+      [
+        'kubectl flyball budget add team/day 50 --agent researcher -n team-a',
+        '$50 more for researcher today',
+      ],
+      ['kubectl flyball budget history', 'who gave what in any namespace, newest last'],
+    ],
+    table: {
+      ...BUDGET_FLAGS,
+      namespace: {
+        flag: '--namespace',
+        short: '-n',
+        parser: string('NAME'),
+        doc: 'The namespace of POLICY/LIMIT; by default that of the context.',
+      },
+    },
+  },
+  run: async ({ settings, words, rest, terminal }, at) => {
+    const wish = readBudgetArguments([...words, ...rest], settings);
+    const { state, pid, namespace: given }: Place = settings;
+    const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
+      value === undefined ? [] : [` --${flag} ${quoted(value)}`],
+    );
+    if (places.length > 1) throw new Problem('INVALID', 'give only one of --control, --state and --pid');
+    checkHasState(state, 'leave it out, or choose the running process with --pid PID');
+    const [namespace, by] = await Promise.all([given ?? at.namespace(), at.user()]);
+    const isShort = namespace !== undefined && wish.limit.split('/').length === 2;
+    const limit = isShort ? `${namespace}/${wish.limit}` : wish.limit;
+    const toCommand = (typed: string): string => `${at.program} budget ${typed}${places.join('')}`;
+    return at.withAdmin(
+      () => machineBudgets(terminal, { state, pid }),
+      (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...wish, limit }, settings),
+    );
+  },
+});

@@ -1,0 +1,191 @@
+// The budgets of this user on this machine. A budget that a running process enforces is changed by that process, which
+// requires its confirmation code. All other budgets are changed in their state folder.
+
+import { realpathSync } from 'node:fs';
+import { type Admin, ROUTES } from '../../admin/admin.ts';
+import { sendAction } from '../../admin/client.ts';
+import type { BudgetAction, BudgetRecord } from '../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import {
+  type BudgetSearch,
+  type FoundBudgets,
+  findBudgets,
+  isNamed,
+} from '../../core/budgets/budget-search.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budget-history.ts';
+import { changeSavedUse, isRunning, listUse } from '../../sidecar/state/use-list.ts';
+import type { Terminal } from '../command/command.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+
+/** Selects among budgets with the same name, by state directory or by process. */
+export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
+
+/** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
+type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
+
+/** Budgets that were found, and how to change them. `place` says where they are, for messages: `in DIR`. */
+type BudgetMatches = FoundBudgets & {
+  readonly place: string;
+  change(action: BudgetAction): Promise<BudgetRecord[]>;
+};
+
+/** `Admin` for budgets. A search on this machine also says where it found them. */
+export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget'> & {
+  findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly place?: string }>;
+};
+
+/**
+ * Searches the running processes first, and then the state folder. A budget is changed where the last search found it.
+ * Every method rejects with a Problem that says what to do.
+ */
+export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetAdmin {
+  const home = userStateFolder(terminal.env);
+  const find = async (search: BudgetSearch): Promise<BudgetMatches> => {
+    const running = (await findRunning(terminal, search, state)).filter(
+      ({ sidecar }) => pid === undefined || String(sidecar.pid) === pid,
+    );
+    const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
+    if (named.length > 0) return atProcesses(named, terminal);
+    if (pid !== undefined)
+      throw new Problem(
+        'INVALID',
+        `no flyball run or serve with pid ${pid} has this budget: leave out --pid`,
+      );
+    const found = inFolder(state ?? home, search, terminal);
+    return { ...found, rules: [...found.rules, ...running.flatMap(({ rules }) => rules)] };
+  };
+  let last: BudgetMatches | undefined;
+  return {
+    findBudgets: async (search) => {
+      last = await find(search);
+      return last;
+    },
+    changeBudget: async (action) =>
+      last === undefined
+        ? { outcome: 'unknown' }
+        : ((await last.change(action))[0]?.result ?? { outcome: 'pending' }),
+    budgetHistory: async () => (home === undefined ? [] : orProblem(home, () => readBudgetHistory(home))),
+  };
+}
+
+/**
+ * Changes budgets that are saved in this folder: through the process that enforces each, or else in the file. Rejects
+ * with a Problem.
+ */
+export async function actOnFolder(
+  folder: string,
+  actions: readonly BudgetAction[],
+  terminal: Terminal,
+): Promise<BudgetRecord[]> {
+  const running = await findRunning(terminal, { limit: '', key: {} }, folder);
+  const isEnforced = ({ bucket }: BudgetAction): boolean =>
+    running.some(({ rules }) => rules.includes(bucket.ruleId));
+  const confirmed = await actAt(running, actions.filter(isEnforced), terminal);
+  return [
+    ...confirmed,
+    ...actInFile(
+      folder,
+      actions.filter((action) => !isEnforced(action)),
+      terminal,
+    ),
+  ];
+}
+
+async function findRunning(
+  { env }: Terminal,
+  search: BudgetSearch,
+  state: string | undefined,
+): Promise<RunningBudgets[]> {
+  const found = findLocalSidecars(env, state).map(async (sidecar) => {
+    const fetched = await sendAction(sidecar.origin, 'findBudgets', search);
+    checkAnswered(sidecar, fetched);
+    if (fetched.kind !== 'answered') return [];
+    const { folder = '', ...budgets } = ROUTES.findBudgets.parseBody(fetched.body, search);
+    return [{ ...budgets, sidecar, folder: folder && realPathOf(folder) }];
+  });
+  return (await Promise.all(found))
+    .flat()
+    .filter(({ folder }) => state === undefined || folder === realPathOf(state));
+}
+
+function realPathOf(folder: string): string {
+  try {
+    return realpathSync(folder);
+  } catch {
+    return folder;
+  }
+}
+
+function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): BudgetMatches {
+  const having = named.filter(({ buckets }) => buckets.length > 0);
+  const [first = named[0] as RunningBudgets] = having; // `named` is not empty.
+  if (having.some((other) => other !== first && (other.folder === '' || other.folder !== first.folder))) {
+    const names = having.map(({ sidecar }) => sidecar.name).join(' and ');
+    throw new Problem('INVALID', `${names} each have such a budget: choose one with --pid`);
+  }
+  const { rules, buckets, folder, sidecar } = first;
+  const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
+  return { rules, buckets, place, change: (action) => actAt(having, [action], terminal) };
+}
+
+/** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
+async function actAt(
+  running: readonly RunningBudgets[],
+  actions: readonly BudgetAction[],
+  terminal: Terminal,
+): Promise<BudgetRecord[]> {
+  const records: BudgetRecord[] = [];
+  const typed: string[] = [];
+  for (const action of actions) {
+    const untried = typed.slice(-1);
+    const readLine = async (question: string): Promise<string> => {
+      const line = untried.pop() ?? (await terminal.readLine(question));
+      typed.push(line);
+      return line;
+    };
+    const sidecars = running
+      .filter(({ rules }) => rules.includes(action.bucket.ruleId))
+      .map(({ sidecar }) => sidecar);
+    const { toPath, parseBody } = ROUTES.changeBudget;
+    const { answers, problems } = await postConfirmed(sidecars, toPath(action), { ...terminal, readLine }, 1);
+    if (answers.length === 0)
+      throw new Problem('UNAVAILABLE', `it was not confirmed: ${problems.join('; ')}`);
+    records.push({ act: action, result: parseBody(answers[0], action) });
+  }
+  return records;
+}
+
+function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
+  if (folder === undefined)
+    throw new Problem('INVALID', 'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR');
+  const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
+  // A limit whose unit or period was edited has left records under its old id.
+  const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
+  const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
+  return {
+    ...findBudgets([...newest.values()], () => saved, search),
+    place: `in ${folder}`,
+    change: async (action) => actInFile(folder, [action], terminal),
+  };
+}
+
+function actInFile(folder: string, actions: readonly BudgetAction[], { env }: Terminal): BudgetRecord[] {
+  const records = actions.length === 0 ? [] : changeSavedUse(folder, actions, Date.now());
+  const done = records.filter(({ result }) => result.outcome === 'done');
+  const home = userStateFolder(env);
+  if (home !== undefined && done.length > 0)
+    orProblem(home, () => appendBudgetHistory(home, done), 'it is done, but ');
+  return records;
+}
+
+function orProblem<T>(home: string, step: () => T, before = ''): T {
+  try {
+    return step();
+  } catch (error) {
+    const message = `${before}the history in ${home} cannot be used: check its rights and the disk`;
+    throw new Problem('UNAVAILABLE', message, error);
+  }
+}

@@ -1,0 +1,116 @@
+// Checks that agents do not bypass their sidecars, using the sidecars' reports.
+
+import { standardProviders } from '../../common/agent-env/base-urls.ts';
+import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { newestTraffic } from '../../operator/kube/pods/bypassing-calls.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
+import { toDuration } from '../terminal/duration.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
+import { byWorkload, countPods, governedPods } from './components.ts';
+import type { PodResource } from './resources.ts';
+
+/** The time that a pod may take before its first call. */
+const FIRST_CALL_MS = 600_000;
+
+const past: Check = {
+  name: 'calls-past-sidecar',
+  title: 'Pods connect to an upstream without their sidecar: no limit counts these calls.',
+  severity: 'mistake',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => traffic.past).map(({ where, pods, seen, orCapture }) => ({
+      where,
+      problem: `calls of ${pods} go past the sidecar, to ${seen.upstream} at ${seen.address}`,
+      fix: toFix(seen, orCapture),
+    })),
+};
+
+const mayGoPast: Check = {
+  name: 'calls-may-go-past',
+  title: 'Pods connect without their sidecar to the address of an upstream, which other sites may share.',
+  severity: 'risk',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => (traffic.past ? undefined : traffic.mayGoPast)).map(
+      ({ where, pods, seen, orCapture }) => ({
+        where,
+        problem: `calls of ${pods} may go past the sidecar: ${seen.address} is an address of ${seen.upstream}, and perhaps of other sites`,
+        fix: `if it is ${seen.upstream}, ${toFix(seen, orCapture)}`,
+      }),
+    ),
+};
+
+const unused: Check = {
+  name: 'sidecar-never-called',
+  title: 'Pods have run for ten minutes or more, and never called through their sidecar.',
+  severity: 'risk',
+  find: (cluster) =>
+    findPods(cluster, (traffic) => toUnusedMs(traffic, cluster.wallMs)).map(
+      ({ where, pods, seen, orCapture }) => ({
+        where,
+        problem: `${pods} never called through the sidecar, in ${toDuration(seen)}`,
+        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/past-sidecar.md#pods-that-never-called`,
+      }),
+    ),
+};
+
+export const BYPASS_CHECKS: readonly Check[] = [past, mayGoPast, unused];
+
+const BASE_URLS = standardProviders(PROVIDERS)
+  .map(({ baseUrlVariables }) => baseUrlVariables[0])
+  .join(' or ');
+
+function toFix({ upstream }: Sighting, orCapture: string): string {
+  const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
+  const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
+  return `let the agent take its base URL from ${base}${orCapture}: docs/past-sidecar.md#fix-it`;
+}
+
+/** Names the next mode of capture, as the end of a sentence; '' if the pod has the last one. */
+function describeCapture({ spec }: PodResource): string {
+  const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
+  const mode = sidecar?.env?.find(({ name }) => name === SIDECAR_SETTINGS.podCapture.env)?.value;
+  if (mode === 'all') return '';
+  const next = mode === 'hooks' ? 'all' : 'hooks (for Node and Python) or all';
+  return `, or set the annotation ${POD_KEYS.capture.key} of its pods to ${next}`;
+}
+
+/**
+ * How long the sidecar has been unused. Undefined if that is short, or if a bypass was seen, which is the better
+ * finding.
+ */
+function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number | undefined {
+  const unusedMs = wallMs - (unusedSinceMs ?? wallMs);
+  return past === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
+}
+
+type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & {
+  readonly pods: string;
+  readonly seen: Match;
+  readonly orCapture: string;
+};
+
+/** Groups by workload the pods for whose reports `see` returns a value. Each group has the value of its first pod. */
+function findPods<Match>(
+  cluster: ClusterSnapshot,
+  see: (traffic: PodTraffic) => Match | undefined,
+): readonly WorkloadMatch<Match>[] {
+  const keyOf = ({ namespace, name }: { namespace?: string; name: string }): string => `${namespace}/${name}`;
+  const reports = newestTraffic(
+    cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []),
+    keyOf,
+  );
+  const seenIn = new Map([...reports].map(([key, traffic]) => [key, see(traffic)]));
+  const found = governedPods(cluster).filter(({ pod }) => seenIn.get(keyOf(pod.metadata)) !== undefined);
+  return byWorkload(found.map(({ pod }) => pod)).flatMap(({ namespace, workload, pods }) => {
+    const seen = seenIn.get(keyOf(pods[0].metadata));
+    if (seen === undefined) return [];
+    return {
+      where: `${workload} in ${namespace}`,
+      pods: countPods(pods),
+      seen,
+      orCapture: describeCapture(pods[0]),
+    };
+  });
+}

@@ -1,0 +1,83 @@
+// Saves the held and denied decisions of `flyball run`, so that `flyball explain` finds them after the run. They go
+// into two files of bounded size in the user's state folder. The files have the format of a decision log: no prompts,
+// arguments or keys.
+
+import { appendFileSync, existsSync, renameSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
+import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
+import { readLogFile } from '../../sidecar/observe/records/log-file.ts';
+import type { LogLine } from '../../sidecar/observe/records/log-line.ts';
+
+/** The newer file first. */
+const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;
+const MAX_FILE_BYTES = 4 * 2 ** 20;
+
+/** Maximum decisions for each write. In a flood of denials, only the newest are saved. */
+const MAX_PENDING = 100;
+const WRITE_MS = 500;
+
+/** Maximum number of allowed calls whose settle lines are written when the command ends. The newest are kept. */
+const MAX_OPEN = 1_000;
+
+/** Saves the decisions of one run. Write errors are ignored. */
+export class SavedDecisions {
+  readonly #folder: string | undefined;
+  /** Looks up a recent decision. */
+  readonly #find: (id: string) => LogEntry | undefined;
+  #pending: string[] = [];
+  #open: string[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(folder: string | undefined, find: (id: string) => LogEntry | undefined) {
+    this.#folder = folder;
+    this.#find = find;
+  }
+
+  keep(id: string): void {
+    this.#pending.push(id);
+    if (this.#pending.length > MAX_PENDING) this.#pending.shift();
+    this.#timer ??= setTimeout(() => this.#writePending(), WRITE_MS).unref();
+  }
+
+  /** Flushes the pending decisions and adds the settle lines. Call it when the command has ended. */
+  end(): void {
+    this.#writePending();
+    this.#write(this.#open.flatMap((id) => this.#find(id)?.settle ?? []));
+  }
+
+  #writePending(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const decisions = this.#pending.flatMap((id) => this.#find(id)?.decision ?? []);
+    this.#pending = [];
+    const allowed = decisions.filter(({ outcome }) => outcome !== 'deny').map(({ id }) => id);
+    this.#open = [...this.#open, ...allowed].slice(-MAX_OPEN);
+    this.#write(decisions);
+  }
+
+  #write(lines: readonly LogLine[]): void {
+    if (this.#folder === undefined || lines.length === 0) return;
+    const [newer, older] = FILES.map((name) => join(this.#folder ?? '', name)) as [string, string];
+    try {
+      makeFolderSync(this.#folder);
+      if ((statSync(newer, { throwIfNoEntry: false })?.size ?? 0) > MAX_FILE_BYTES) renameSync(newer, older);
+      appendFileSync(newer, lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { mode: 0o600 });
+    } catch {
+      // Only `flyball explain` needs these lines, and it reports a missing decision.
+    }
+  }
+}
+
+/** Finds a decision that an earlier run saved. */
+export async function findSavedDecision(
+  folder: string | undefined,
+  id: string,
+): Promise<LogEntry | undefined> {
+  for (const name of FILES) {
+    const file = join(folder ?? '', name);
+    const entry = folder !== undefined && existsSync(file) ? await readLogFile(file, id) : undefined;
+    if (entry !== undefined) return entry;
+  }
+  return undefined;
+}

@@ -1,0 +1,237 @@
+// `stop`, `resume` and `stops`.
+
+import { toTimestamp } from '../../core/common/timestamp.ts';
+import type { StopTarget } from '../../core/policy/stop-rule.ts';
+import { activeAt, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import { MAX_STOPS } from '../../operator/stops/stop-register.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
+import { adminCommand, controlFlag, type Target } from '../command/target.ts';
+import { tableLines } from '../terminal/table.ts';
+import { machineStops, type StopAdmin } from './machine-stops.ts';
+import { checkTyping, END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
+import { describeStop, describeTarget, toTargetFlags } from './stop-words.ts';
+
+const CONTROL = controlFlag(
+  'The health address of any control replica: for all of its sidecars, instead of this machine.',
+);
+
+const CLUSTER_TARGET_FLAGS = {
+  ...TARGET_FLAGS,
+  namespace: {
+    ...TARGET_FLAGS.namespace,
+    doc: 'The namespace; by default that of the context. Alone: all of its agents.',
+  },
+  allNamespaces: {
+    flag: '--all-namespaces',
+    short: '-A',
+    parser: boolean(),
+    default: 'false',
+    doc: 'In every namespace.',
+  },
+} as const;
+
+const LIST_FLAGS = {
+  history: {
+    flag: '--history',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Every stop and resume so far, instead of the active stops.',
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each.' },
+} as const;
+
+export const stop = adminCommand({
+  name: 'stop',
+  summary: 'stop an agent, user, session, tool or namespace now',
+  group: 'intervene',
+  flyball: {
+    usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
+    description:
+      'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
+      'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool and --namespace,\n' +
+      'which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
+      'More: docs/stops.md.',
+    examples: [
+      ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
+      ['flyball stop --tool send_email --for 30m', 'agents go on without this tool'],
+      ['flyball stop --everything --control http://127.0.0.1:15592', 'at every sidecar of a control plane'],
+    ],
+    table: { ...TARGET_FLAGS, ...END_FLAGS, ...CONTROL },
+  },
+  kubectl: {
+    usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
+    description:
+      'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
+      'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to\n' +
+      'an operator; others write the field `stops` of a policy. More: docs/stops.md.',
+    examples: [
+      ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
+      [
+        'kubectl flyball stop --tool send_email -A --for 30m',
+        'agents of every namespace go on without this tool',
+      ],
+    ],
+    table: { ...CLUSTER_TARGET_FLAGS, ...END_FLAGS },
+    lastFlags: END_FLAGS,
+  },
+  run: async ({ settings, words, rest, terminal }, at) => {
+    checkTyping(settings);
+    // Of two invalid flags, the programs report different ones first.
+    if (at.kind !== 'cluster') readTarget(settings, [...words, ...rest]);
+    const end = readEnd(settings, Date.now());
+    const { target, by } = await readSubject(settings, [...words, ...rest], at);
+    return at.withAdmin(
+      () => machineStops(terminal),
+      async (admin) => {
+        const action: StopAction = { target, ...end, kind: 'stop', by, atMs: Date.now() };
+        await applyStop(admin, action, terminal);
+        const reach =
+          at.kind === 'machine'
+            ? 'flyball run, serve and mcp of this user on this machine'
+            : 'sidecar of the control plane';
+        terminal.out(
+          `${describeStop(action)}\nThis holds for every ${reach}. To undo it: ${toResume(target, at)}\n`,
+        );
+        return EXIT.ok;
+      },
+    );
+  },
+});
+
+export const resume = adminCommand({
+  name: 'resume',
+  summary: 'lift a stop',
+  group: 'intervene',
+  exitCodes: { 1: 'there is no such stop' },
+  flyball: {
+    usage: ['resume TARGET [--control URL]'],
+    description:
+      'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
+      'name stays stopped. The exit code is 1 if there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
+      'A flyball run or serve that has the stop needs the code that its terminal showed at its start. It is read from standard input.',
+    examples: [['flyball resume --agent claude', 'its next call passes']],
+    table: { ...TARGET_FLAGS, ...CONTROL },
+  },
+  kubectl: {
+    usage: ['resume TARGET [-n NAMESPACE | -A]'],
+    description:
+      'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
+      'policy is lifted by editing the policy.',
+    examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
+    table: CLUSTER_TARGET_FLAGS,
+  },
+  run: async ({ settings, words, rest, terminal }, at) => {
+    const { target, by } = await readSubject(settings, [...words, ...rest], at);
+    return at.withAdmin(
+      () => machineStops(terminal),
+      async (admin) => {
+        const atMs = Date.now();
+        const action: StopAction = {
+          kind: 'resume',
+          target,
+          by,
+          atMs,
+          untilMs: Number.POSITIVE_INFINITY,
+          reason: '',
+        };
+        const isLifted = await applyStop(admin, action, terminal);
+        if (isLifted) terminal.out(`the stop of ${describeTarget(target)} is lifted\n`);
+        else
+          terminal.err(
+            `there is no stop of ${describeTarget(target)} ${placeOf(at)}; one in a policy is lifted by editing the policy\n`,
+          );
+        for (const other of activeAt(await admin.stops(), atMs))
+          terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target, at)}\n`);
+        return isLifted ? EXIT.ok : EXIT.problems;
+      },
+    );
+  },
+});
+
+export const stops = adminCommand({
+  name: 'stops',
+  summary: 'what is stopped, and who stopped or resumed what',
+  group: 'intervene',
+  flyball: {
+    usage: ['stops [--history] [--json] [--control URL]'],
+    description: 'Lists the stops that flyball stop has made. Stops of a policy are in its field `stops`.',
+    examples: [['flyball stops --history', 'every stop and resume, newest last']],
+    table: { ...LIST_FLAGS, ...CONTROL },
+  },
+  kubectl: {
+    usage: ['stops [--history] [--json]'],
+    description:
+      'Lists the stops that commands have made, in all namespaces. Stops of a policy are in its field `stops`.',
+    examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
+    table: LIST_FLAGS,
+  },
+  run: async ({ settings: { history, json }, words, terminal }, at) => {
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: ${at.program} stop`);
+    return at.withAdmin(
+      () => machineStops(terminal),
+      async (admin) => {
+        const actions = history ? await admin.stopHistory() : activeAt(await admin.stops(), Date.now());
+        const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
+        const lines = json
+          ? actions.map((action) => JSON.stringify(toActionData(action)))
+          : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
+        if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
+        else terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${placeOf(at)}\n`);
+        return EXIT.ok;
+      },
+    );
+  },
+});
+
+/** Applies a stop or a resume. Resolves to false if a resume found nothing to lift; rejects with a Problem. */
+export async function applyStop(
+  admin: StopAdmin,
+  action: StopAction,
+  { err }: Pick<Terminal, 'err'>,
+): Promise<boolean> {
+  const { outcome, unsaved } = await admin.stop(action);
+  if (outcome === 'full')
+    throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);
+  if (unsaved)
+    err(
+      'warning: etcd is full, so only this replica has the stop, and sends it to all sidecars. Until there is room, keep it running and make further stops there\n',
+    );
+  return outcome === 'done';
+}
+
+/** What the flags name, in a cluster by default in the namespace of the context, and who acts on it. */
+async function readSubject(
+  flags: SettingsOf<typeof TARGET_FLAGS> & { readonly allNamespaces?: boolean },
+  words: readonly string[],
+  at: Target,
+): Promise<Pick<StopAction, 'target' | 'by'>> {
+  const named = readTarget(flags, words);
+  if (flags.allNamespaces && named.namespace !== undefined)
+    throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
+  const isPlaced = flags.everything || flags.allNamespaces || named.namespace !== undefined;
+  const [namespace, by] = await Promise.all([isPlaced ? undefined : at.namespace(), at.user()]);
+  return { target: namespace === undefined ? named : { ...named, namespace }, by };
+}
+
+/** The command line that lifts the stop of a target. */
+function toResume(target: StopTarget, { kind, program, control }: Target): string {
+  const isEverywhere = kind === 'cluster' && target.namespace === undefined && Object.keys(target).length > 0;
+  const place = control === undefined ? '' : ` --control ${control.origin}`;
+  return `${program} resume ${toTargetFlags(target)}${isEverywhere ? ' -A' : place}`;
+}
+
+function placeOf({ kind }: Target): string {
+  return kind === 'machine'
+    ? 'on this machine (for a control plane give --control URL)'
+    : 'at the control plane';
+}
+
+function toRow({ atMs, by, kind, target, untilMs, reason }: StopAction): string[] {
+  const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
+  return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
+}

@@ -1,0 +1,75 @@
+// The stops of this user on this machine: the stop file, and the running processes that guard their stops.
+
+import { type Admin, ROUTES } from '../../admin/admin.ts';
+import { sendAction } from '../../admin/client.ts';
+import { FullDisk, isOutOfSpace } from '../../common/state-file/full-disk.ts';
+import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
+import type { Terminal } from '../command/command.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
+
+export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
+
+/** Throws a Problem if the user has no state folder. Every method rejects with a Problem that says what to do. */
+export function machineStops(terminal: Terminal): StopAdmin {
+  const folder = userStateFolder(terminal.env);
+  if (folder === undefined)
+    throw new Problem(
+      'INVALID',
+      'there is no state folder: set HOME or XDG_STATE_HOME, or give --control URL',
+    );
+  const file = new StopFile(folder);
+  const fail = (error: NodeJS.ErrnoException): never => {
+    if (isOutOfSpace(error)) throw new FullDisk(file.path, error);
+    throw new Problem(
+      'UNAVAILABLE',
+      `cannot use ${file.path} (${error.code}): check its rights and the disk`,
+      error,
+    );
+  };
+  const history = (): Promise<StopAction[]> => file.read().catch(fail);
+  const append = async (action: StopAction): Promise<void> => {
+    if ((await file.append(action).catch(fail)) === 'disk') return;
+    terminal.err(
+      `warning: the disk of ${file.path} is full, so this ${action.kind} is only in memory, and ends with the machine's next start. Make room: the next stop or resume then saves it\n`,
+    );
+  };
+  const stops = async (): Promise<StopAction[]> => replay(await history());
+  const resume = async (action: StopAction): Promise<boolean> => {
+    const holders = await findHolders(action, terminal);
+    const { answers, problems } = await postConfirmed(holders, ROUTES.resume.toPath(action), terminal);
+    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
+    if (isLifted) await append(action);
+    if (problems.length > 0)
+      throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
+    return isLifted;
+  };
+  return {
+    stops,
+    stopHistory: history,
+    stop: async (action) => {
+      if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
+      await append(action);
+      for (const { name } of await findHolders(action, terminal))
+        terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
+      return { outcome: 'done' };
+    },
+  };
+}
+
+/**
+ * The running processes with a stop that this act would lift or shorten. They require the user's confirmation for that.
+ */
+async function findHolders(action: StopAction, { env }: Terminal): Promise<LocalSidecar[]> {
+  const isLoosened = ({ target, untilMs }: StopAction): boolean =>
+    isSameTarget(target, action.target) && (action.kind === 'resume' || untilMs > action.untilMs + 1_000);
+  const found = findLocalSidecars(env).map(async (sidecar) => {
+    const fetched = await sendAction(sidecar.origin, 'stops', undefined);
+    if (action.kind === 'resume') checkAnswered(sidecar, fetched);
+    return fetched.kind === 'answered' && parseActions(fetched.body).some(isLoosened) ? [sidecar] : [];
+  });
+  return (await Promise.all(found)).flat();
+}

@@ -1,0 +1,129 @@
+// The flags that name the target and the end of a stop, and their validation.
+
+import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { findOddity, toBareText } from '../../core/common/plain-text.ts';
+import { parseTimestamp } from '../../core/common/timestamp.ts';
+import { MAX_REASON_LENGTH, type Stop, type StopTarget, TARGET_PARTS } from '../../core/policy/stop-rule.ts';
+import { RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
+import { NAME, name } from '../../runtime/name-parsers.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../runtime/settings.ts';
+
+const YEAR_MS = 366 * 24 * 3_600_000;
+
+export const TARGET_FLAGS = {
+  agent: {
+    flag: '--agent',
+    parser: string('GLOB'),
+    doc: 'The agent, by its name: that of `flyball run -- ./coder.py` is coder.',
+  },
+  user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
+  session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
+  tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls of this tool, wherever it runs.' },
+  runaway: {
+    flag: '--runaway',
+    parser: string('ID'),
+    doc: 'A conversation or the subagents that ran away, by the id that Flyball has named.',
+  },
+  namespace: { flag: '--namespace', short: '-n', parser: string('GLOB'), doc: 'The namespace.' },
+  everything: {
+    flag: '--everything',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Every call of every agent.',
+  },
+} as const;
+
+export const END_FLAGS = {
+  for: {
+    flag: '--for',
+    parser: duration(1_000, YEAR_MS),
+    doc: 'The stop ends by itself after this time, such as 30m.',
+  },
+  until: { flag: '--until', parser: string('TIME'), doc: 'Or at this time, such as 2027-01-31T18:00:00Z.' },
+  reason: {
+    flag: '--reason',
+    parser: string('TEXT'),
+    doc: `Sent to the agent, and kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+  },
+} as const;
+
+/** Throws a Problem (INVALID) unless the flags name one target. */
+export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readonly string[]): StopTarget {
+  const named = TARGET_PARTS.filter((part) => flags[part] !== undefined);
+  if (words.length > 0) {
+    const fix =
+      flags.agent === undefined && !flags.everything
+        ? `For an agent write --agent ${words[0]}`
+        : 'Put a value with spaces or * in quotes';
+    throw new Problem('INVALID', `unexpected argument "${words[0]}". ${fix}`);
+  }
+  if (flags.everything && named.length > 0)
+    throw new Problem('INVALID', `--everything does not go with --${named[0]}: give one of them`);
+  if (!flags.everything && named.length === 0)
+    throw new Problem(
+      'INVALID',
+      'missing target: give --agent, --user, --session, --tool or --namespace, or --everything',
+    );
+  for (const part of named) checkGlob(part, flags[part] ?? '');
+  return Object.fromEntries(named.map((part) => [part, flags[part]]));
+}
+
+/**
+ * Throws a Problem (INVALID) for pasted typography, with which a stop would stop nothing. Only for a new stop: one that
+ * an earlier version made must still be lifted. Users and sessions may have any character.
+ */
+export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
+  for (const part of ['namespace', 'agent', 'tool'] as const) {
+    const glob = flags[part] ?? '';
+    const oddity = findOddity(glob);
+    if (oddity !== undefined)
+      throw new Problem('INVALID', `--${part} has ${oddity.what}: write "${toBareText(glob)}"`);
+  }
+}
+
+/** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */
+function checkGlob(part: string, glob: string): void {
+  if (glob.length > MAX_ID_LENGTH)
+    throw new Problem('INVALID', `--${part} has more than ${MAX_ID_LENGTH} characters`);
+  if (glob.includes(','))
+    throw new Problem(
+      'INVALID',
+      `--${part} "${glob}" is a list: give one name or glob at a time, and ? for a comma in a name`,
+    );
+  if (part === 'runaway' && !RUNAWAY_ID.test(glob))
+    throw new Problem(
+      'INVALID',
+      `--runaway "${glob}" is not an id: give the 8 characters that flyball stops shows`,
+    );
+  if (part === 'agent' && !NAME.test(glob.replaceAll(/[*?]/g, 'a')))
+    throw new Problem(
+      'INVALID',
+      `--agent "${glob}" can match no agent: names have ${name().hint}. flyball top shows them`,
+    );
+}
+
+/** Throws a Problem (INVALID) for an end that is not in the future, and for a reason that is too long. */
+export function readEnd(
+  flags: SettingsOf<typeof END_FLAGS>,
+  wallMs: number,
+): Pick<Stop, 'untilMs' | 'reason'> {
+  const { until, reason = '' } = flags;
+  if (reason.length > MAX_REASON_LENGTH)
+    throw new Problem(
+      'INVALID',
+      `--reason has ${reason.length} characters: shorten it to ${MAX_REASON_LENGTH}`,
+    );
+  if (until === undefined) return { untilMs: wallMs + (flags.for ?? Number.POSITIVE_INFINITY), reason };
+  if (flags.for !== undefined)
+    throw new Problem('INVALID', '--for does not go with --until: give one of them');
+  const untilMs = parseTimestamp(until);
+  if (untilMs === undefined)
+    throw new Problem(
+      'INVALID',
+      `--until "${until}" is not a time with a time zone: write 2027-01-31T18:00:00Z, or use --for`,
+    );
+  if (untilMs <= wallMs) throw new Problem('INVALID', `--until "${until}" is in the past: give a later time`);
+  return { untilMs, reason };
+}

@@ -1,0 +1,245 @@
+// The agent programs and SDKs that need special handling. Any other client finds its sidecar through the base URL
+// variables, is held as its limits allow, and gets denials in its provider's format.
+
+import { rememberLast } from '../../core/common/remember-last.ts';
+import { DENY_CLASSES, type DenyClass } from '../../core/denial/denial.ts';
+
+/** One program or SDK. */
+export type Client = {
+  readonly name: string;
+  /** The commands and package names that start it. Empty for a library. */
+  readonly commands: readonly string[];
+  /** Matches the `User-Agent` of its calls. Left out if its calls need no special handling. */
+  readonly userAgent?: RegExp;
+  /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
+  readonly lead?: string;
+  /** How long its calls may be held if they announce no deadline. Left out: the default applies. */
+  readonly holdMs?: number;
+  /**
+   * The client drops a denied call, or sleeps without a message. So `holdMs` applies to every wait, not only to one for
+   * open calls.
+   */
+  readonly isHeldFirst?: true;
+  /** A provider that it also connects to directly, for other things than models, regardless of its base URL. */
+  readonly alsoConnectsTo?: string;
+  /** Overrides for denials whose text the client would otherwise not show. */
+  readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
+};
+
+/** Replaces or adds to the usual form of a denial. */
+export type DenialForm = {
+  readonly status?: number;
+  /** Replaces the status at Bedrock alone. */
+  readonly statusAtBedrock?: number;
+  /** The `type` of the error. */
+  readonly type?: string;
+  /** The `code` of the error, in an API where that is a text. */
+  readonly code?: string;
+  /** A sentence before the usual text. */
+  readonly firstWords?: string;
+  /** The `code` of the error is the status, as a number. */
+  readonly hasNumericCode?: true;
+  /** Additional headers. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The field of the error that gives the time when the call fits again, in Unix seconds. */
+  readonly resetField?: string;
+  /** The header whose text the client shows inside its own message. */
+  readonly textHeader?: string;
+};
+
+/** With its default settings, every client in the table waits longer than this for a response. */
+const LONG_HOLD_MS = 60_000;
+
+/** Shorter for libraries, because a program may set a shorter deadline without announcing it. */
+const LIBRARY_HOLD_MS = 20_000;
+
+const USAGE_LIMIT: DenialForm = {
+  type: 'usage_limit_reached',
+  resetField: 'resets_at',
+  textHeader: 'x-codex-promo-message',
+};
+
+/** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
+const OWN_LIMIT: DenialForm = {
+  // Also at Bedrock, where it takes a 400 for a model that is not available, and tries older ones.
+  status: 429,
+  headers: {
+    'anthropic-ratelimit-unified-status': 'rejected',
+    'anthropic-ratelimit-unified-overage-disabled-reason': 'org_spend_cap_reached',
+  },
+};
+
+/** After a 401 or 403 of Bedrock, Claude Code renews its credentials and retries for minutes, without a word. */
+const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
+
+const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
+
+/**
+ * After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows a text that has "quota". At
+ * Gemini it reads only the first 220 characters.
+ */
+const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
+
+/** For `insufficient_quota` it tells its user to top up the provider's account. */
+const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', code: 'rate_limit_exceeded' };
+
+/** It is recognized by its instructions. */
+export const OPENCLAW: Client = {
+  name: 'OpenClaw',
+  commands: ['openclaw'],
+  denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING },
+};
+
+/** Codex reads its base URL only from a configuration key, which arguments can set. */
+export const CODEX = {
+  name: 'Codex',
+  commands: ['codex', '@openai/codex'],
+  userAgent: /^codex/i,
+  key: 'openai_base_url',
+  lead: 'Codex reads its address from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
+  holdMs: LONG_HOLD_MS,
+  // For `insufficient_quota` it shows "Quota exceeded" and drops the error's text.
+  denials: { DEFERRED: USAGE_LIMIT, EXHAUSTED: USAGE_LIMIT },
+} as const satisfies Client & { readonly key: string };
+
+/**
+ * If its settings choose no sign-in method, a base URL selects one that it does not know, and it exits (seen with
+ * 0.72).
+ */
+export const GEMINI_CLI = {
+  name: 'Gemini CLI',
+  commands: ['gemini', '@google/gemini-cli'],
+  lead:
+    'Gemini CLI takes a base URL only where its settings choose an API key: ' +
+    'write {"security":{"auth":{"selectedType":"gemini-api-key"}}} into ~/.gemini/settings.json',
+} as const satisfies Client;
+
+export const CLIENTS: readonly Client[] = [
+  CODEX,
+  GEMINI_CLI,
+  {
+    name: 'Claude Code, Claude Agent SDK',
+    commands: ['claude', '@anthropic-ai/claude-code'],
+    userAgent: /^claude-cli\//,
+    // For feature flags, telemetry and WebFetch checks: see "Enterprise network configuration" in its manual.
+    alsoConnectsTo: 'anthropic',
+    // It replaces the text of a 413 with a message about images.
+    denials: {
+      TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
+      DEFERRED: OWN_LIMIT,
+      EXHAUSTED: OWN_LIMIT,
+      FORBIDDEN: NOT_OF_CREDENTIALS,
+      UNAUTHENTICATED: NOT_OF_CREDENTIALS,
+    },
+  },
+  {
+    name: 'Cline',
+    commands: ['cline'],
+    lead:
+      'Cline keeps its address in a configuration of its own: begin with ' +
+      'cline auth -p openai -k KEY -m MODEL -b $OPENAI_BASE_URL --data-dir DIR, and start it with --data-dir DIR',
+  },
+  {
+    name: 'opencode',
+    commands: ['opencode', 'opencode-ai'],
+    userAgent: /^opencode\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
+    denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
+  },
+  {
+    name: 'Qwen Code',
+    commands: ['qwen', '@qwen-code/qwen-code'],
+    userAgent: /^QwenCode\//,
+    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
+    denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
+  },
+  OPENCLAW,
+  {
+    name: "OpenClaw's calls without its instructions, and other programs on undici",
+    commands: [],
+    userAgent: /^undici$/,
+    denials: { DEFERRED: LONG_WINDOW, EXHAUSTED: LONG_WINDOW },
+  },
+  {
+    name: 'google-genai',
+    commands: [],
+    userAgent: /^google-genai-sdk\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
+    name: 'LiteLLM, and aider on it',
+    commands: [],
+    userAgent: /^litellm\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of Ollama',
+    commands: [],
+    userAgent: /^ollama-(js|python)\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of Mistral',
+    commands: [],
+    userAgent: /^mistral-client-/,
+    holdMs: LIBRARY_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of OpenRouter',
+    commands: [],
+    userAgent: /^speakeasy-sdk\/.* @?openrouter/,
+    // They validate an error, and drop its text if its code is no number.
+    denials: Object.fromEntries(DENY_CLASSES.map((denyClass) => [denyClass, { hasNumericCode: true }])),
+  },
+  {
+    // They wait a few seconds at most before a retry, whatever a denial says. boto3 times out after 60 s.
+    name: 'AWS SDKs: boto3, JavaScript',
+    commands: [],
+    userAgent: /^(Boto3|Botocore|aws-sdk-js)\//,
+    holdMs: LIBRARY_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'Mastra, and other programs that call the models of the Vercel AI SDK by themselves',
+    commands: [],
+    userAgent: /^ai-sdk-/,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  { name: 'Vercel AI SDK', commands: [], userAgent: /^ai\//, holdMs: LIBRARY_HOLD_MS },
+  {
+    name: 'OpenAI SDK for JavaScript, OpenAI Agents SDK and LangChain on it',
+    commands: [],
+    userAgent: /^(OpenAI\/JS|Agents\/JavaScript|langchainjs-openai)/,
+    holdMs: LIBRARY_HOLD_MS,
+  },
+];
+
+/** The client that a command word starts, such as `/usr/bin/codex` or `@openai/codex@latest`; undefined if unknown. */
+export function clientOfWord(word: string): Client | undefined {
+  if (/[=:]/.test(word)) return undefined; // An option or a URL, whatever it ends with.
+  const name = word.replace(/(?<=.)@[^@/]*$/, '');
+  return CLIENTS.find(
+    ({ commands }) => commands.includes(name) || commands.includes(name.replace(/^.*\//, '')),
+  );
+}
+
+/** The hint on how to point a command's agent to the sidecar; undefined if its words name no client that needs one. */
+export function setupHintOf(words: readonly string[]): string | undefined {
+  const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
+  // Skip the values of options, because providers have the same names: `--provider gemini`.
+  const programs = parts.filter((_, at) => !/^--\w/.test(parts[at - 1] ?? ''));
+  return programs.map(clientOfWord).find((client) => client?.lead !== undefined)?.lead;
+}
+
+/** The client that makes a call, by its `User-Agent`; undefined if unknown. */
+export const clientOfCall = rememberLast((userAgent: string | undefined): Client | undefined =>
+  userAgent === undefined ? undefined : CLIENTS.find((client) => client.userAgent?.test(userAgent)),
+);

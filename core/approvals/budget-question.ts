@@ -1,0 +1,102 @@
+// What a person is asked when a budget with `onLimit: {action: Ask}` is used up.
+
+import type { BudgetAction } from '../budgets/budget-action.ts';
+import { bucketOfCall, partsOfRule } from '../budgets/budget-name.ts';
+import type { Call } from '../call/call.ts';
+import { periodAt } from '../common/calendar.ts';
+import { sumsOf } from '../decide/argument-sum.ts';
+import { OVERFLOW_DETAIL } from '../decide/deny.ts';
+import { isOfPayer } from '../decide/payer-call.ts';
+import { type Denial, policyLabel, type Violation } from '../denial/denial.ts';
+import { type LimitRule, policyOf } from '../policy/plan.ts';
+import { MAX_STEPS } from '../policy/value/amount.ts';
+import type { Approval, AskedBudget, Question } from './approval.ts';
+import { MAX_WHAT } from './parse-approval.ts';
+
+/** The fraction of the limit that an approval adds by default. */
+const USUAL_SHARE = 0.25;
+
+/**
+ * The question for a denied call. Undefined unless an exhausted budget with action Ask denied it, and an approval could
+ * help.
+ */
+export function toBudgetQuestion(
+  rules: readonly LimitRule[],
+  call: Call,
+  { reason, violations: [binding, ...others], detail }: Denial,
+  wallMs: number,
+): Question | undefined {
+  // Keys in the overflow bucket have no bucket of their own to raise.
+  if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
+  // An extra amount would go to the agent's own bucket. The payer is asked when it calls itself.
+  if (isOfPayer(detail)) return undefined;
+  const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
+    rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
+  const endOf = ({ shape: { calendar } }: LimitRule): number =>
+    calendar === undefined ? wallMs : periodAt(calendar, wallMs).endMs;
+  const rule = ruleOf(binding);
+  if (!rule?.needsApproval) return undefined;
+  const endMs = endOf(rule);
+  const isInVain = others.some((violation) => {
+    const other = ruleOf(violation);
+    // A paced budget may allow calls again long before its period ends.
+    return (
+      other !== undefined &&
+      !other.needsApproval &&
+      other.headStartPercent === undefined &&
+      endOf(other) >= endMs
+    );
+  });
+  if (isInVain) return undefined;
+  const { key, payer } = bucketOfCall(rule, call);
+  const budget = {
+    rule: rule.id,
+    key,
+    payer,
+    unit: rule.unit,
+    amount: Math.min(MAX_STEPS, Math.ceil(amountFor(rule, call, binding))),
+    ...(Number.isFinite(endMs) && { endMs }),
+  };
+  const { tenant: namespace, agent, user } = call;
+  return { namespace, agent, user, ...describeBudget(budget), digest: '', shown: '', budget };
+}
+
+/**
+ * The default amount. For ArgumentSum it is rounded up to whole shares, because it is printed and recorded, and
+ * arguments never are.
+ */
+function amountFor(rule: LimitRule, call: Call, { requested, remaining }: Violation): number {
+  const share = rule.quota * USUAL_SHARE;
+  const summand = sumsOf([rule], call)?.[rule.id];
+  return Math.max(
+    share,
+    summand === undefined ? requested - remaining : share * Math.ceil((summand - remaining) / share),
+  );
+}
+
+/** Describes a budget for people, using only its rule id and key. */
+export function describeBudget({
+  rule,
+  key: [, , ...values],
+}: AskedBudget): Pick<Question, 'policy' | 'what'> {
+  const { namespace, policy, limit, per } = partsOfRule(rule);
+  const owners = per.map((part, at) => `${part} ${values[at]}`).join(', ');
+  const what = `more of the budget ${limit} for ${owners || 'all calls'}`;
+  return { policy: policyLabel({ namespace, name: policy }), what: what.slice(0, MAX_WHAT) };
+}
+
+/** The extra amount that an answer grants; undefined unless it approves a budget request. */
+export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAction | undefined {
+  if (budget === undefined || state !== 'used') return undefined;
+  const { rule: ruleId, key, payer, amount: units } = budget;
+  const bucket = { ruleId, kind: 'key', key, payer } as const;
+  return {
+    kind: 'add',
+    units,
+    id: `approval-${id}`,
+    bucket,
+    by,
+    reason: 'approval request',
+    atMs: answeredMs,
+  };
+}

@@ -1,0 +1,86 @@
+// Applies acts (add, reset, undo) to the budgets of one decider.
+
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
+import type { BucketName, DurableUse } from '../key/durable-use.ts';
+import type { KeyTable } from '../key/key-table.ts';
+import type { Standings } from '../view/standing.ts';
+import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
+import { type BudgetState, changeExtras, figuresOf, wantsLeased } from './change-extras.ts';
+
+/** The tables in which a decider keeps its budgets. */
+export type BudgetTables = {
+  readonly buckets: BucketTable;
+  readonly keys: KeyTable;
+  readonly standings: Standings;
+  readonly durable: DurableUse | undefined;
+  /** Units that open calls may refund. */
+  returnableOf(slot: Slot): number;
+  /** The budget has changed, so held calls must be tried again. */
+  changed(slot: Slot, nowMs: number): void;
+};
+
+/** Changes budgets that this process keeps. Time is whole monotonic milliseconds. */
+export class BudgetEditor {
+  readonly #tables: BudgetTables;
+
+  constructor(tables: BudgetTables) {
+    this.#tables = tables;
+  }
+
+  /** The bucket of a budget that this process keeps. Creates it if necessary. */
+  find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
+    const { keys } = this.#tables;
+    const rule = keys.ruleOf(name.ruleId);
+    if (rule === undefined || rule.shape.calendar === undefined || rule.shared) return 'unknown';
+    return keys.slotOfName(rule, name, nowMs) ?? 'overflow';
+  }
+
+  /** See `KeyTable.namesOf`. */
+  namesOf(ruleId: string): Iterable<BucketName> {
+    return this.#tables.keys.namesOf(ruleId);
+  }
+
+  /** Applies the act now. Do not report it as done until `isSaved` is true. */
+  change(action: BudgetAction, nowMs: number): BudgetResult {
+    const slot = this.find(action.bucket, nowMs);
+    if (typeof slot === 'string') return { outcome: slot };
+    const { result, extras } = changeExtras(this.#stateOf(slot, nowMs), action);
+    if (extras === undefined) return result;
+    this.#tables.buckets.setExtras(slot, extras);
+    this.#tables.durable?.touch([slot]);
+    this.#tables.changed(slot, nowMs);
+    return result;
+  }
+
+  /** The status of the budget now. */
+  figuresOf(slot: Slot, nowMs: number): BudgetFigures {
+    const state = this.#stateOf(slot, nowMs);
+    return figuresOf(state, state.extras);
+  }
+
+  /** See `wantsLeased`. */
+  wantsLeased(slot: Slot, action: BudgetAction, nowMs: number): boolean {
+    return wantsLeased(this.#stateOf(slot, nowMs), action);
+  }
+
+  /** True if all acts on this bucket are saved, or if this process saves nothing. */
+  isSaved(name: BucketName, nowMs: number): boolean {
+    const slot = this.find(name, nowMs);
+    return typeof slot === 'string' || this.#tables.durable?.hasUnsavedExtras(slot) !== true;
+  }
+
+  #stateOf(slot: Slot, nowMs: number): BudgetState {
+    const { buckets, standings, returnableOf } = this.#tables;
+    const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot)];
+    const taken = buckets.capacityOf(slot) - buckets.levelOf(slot);
+    return {
+      held,
+      leased,
+      limit: buckets.limitOf(slot),
+      extras: buckets.extrasOf(slot),
+      spent: Math.max(0, taken - held - leased),
+      startMs: buckets.periodStartMs(slot, nowMs),
+    };
+  }
+}

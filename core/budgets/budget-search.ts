@@ -1,0 +1,76 @@
+// Finds the key of a budget that a person names.
+
+import { KEY_PARTS } from '../call/call.ts';
+import type { BucketName } from '../key/durable-use.ts';
+import { quoted } from '../stops/target-words.ts';
+import { partsOfRule } from './budget-name.ts';
+
+/** Most keys that a search returns: enough for a person to choose from. */
+const MAX_FOUND = 10;
+
+/**
+ * `limit`: `NAMESPACE/POLICY/LIMIT`, `/POLICY/LIMIT`, or `POLICY/LIMIT` for any namespace. `key`: the values of some or
+ * all key parts.
+ */
+export type BudgetSearch = { readonly limit: string; readonly key: Readonly<Record<string, string>> };
+
+/** `rules`: the ids of all budgets. `buckets`: some of the keys that match, each once. */
+export type FoundBudgets = { readonly rules: readonly string[]; readonly buckets: readonly BucketName[] };
+
+/** True if `limit` names this rule. */
+export function isNamed(ruleId: string, limit: string): boolean {
+  const parts = partsOfRule(ruleId);
+  return limit === parts.name || limit === `${parts.policy}/${parts.limit}`;
+}
+
+/** Searches the `known` keys of these budgets. A budget without `per` has its single key even before any call. */
+export function findBudgets(
+  rules: readonly string[],
+  known: (ruleId: string) => Iterable<BucketName>,
+  search: BudgetSearch,
+): FoundBudgets {
+  const found = new Map<string, BucketName>();
+  for (const id of rules.filter((each) => isNamed(each, search.limit))) {
+    for (const name of matching(id, known, search))
+      if (found.size < MAX_FOUND) found.set(JSON.stringify([id, name.key]), name);
+  }
+  return { rules, buckets: [...found.values()] };
+}
+
+function* matching(
+  id: string,
+  known: (ruleId: string) => Iterable<BucketName>,
+  search: BudgetSearch,
+): Iterable<BucketName> {
+  const { per } = partsOfRule(id);
+  const only = { ruleId: id, kind: 'key', key: ['trusted', ''], payer: '' } as const;
+  for (const { ruleId, kind, key, payer } of per.length === 0 ? [only] : known(id)) {
+    const values = valuesOf(per, key);
+    const isMatch = Object.entries(search.key).every(([part, value]) => values[part] === value);
+    if (ruleId === id && kind === 'key' && isMatch) yield { ruleId, kind, key, payer };
+  }
+}
+
+/** The values of a key by their parts. A session of a verified user has that user too. */
+export function valuesOf(
+  per: readonly string[],
+  [, user = '', ...values]: readonly string[],
+): Record<string, string> {
+  return {
+    ...(user !== '' && { user }),
+    ...Object.fromEntries(per.map((part, at) => [part, values[at] ?? ''])),
+  };
+}
+
+/** The arguments that name a key, for a POSIX shell: `default/team/day --agent coder`. */
+export function toSearchWords({ ruleId, kind, key }: BucketName): string {
+  const { name, per } = partsOfRule(ruleId);
+  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) => ` --${part} ${quoted(value)}`);
+  return name + (kind === 'key' ? flags.join('') : ' (overflow)');
+}
+
+/** Reads a search from the parameters of a request. */
+export function toSearch(query: { get(name: string): string | null }): BudgetSearch {
+  const given = KEY_PARTS.flatMap((part) => (query.get(part) === null ? [] : [[part, query.get(part)]]));
+  return { limit: query.get('limit') ?? '', key: Object.fromEntries(given) };
+}

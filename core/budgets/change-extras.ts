@@ -1,0 +1,95 @@
+// Computes how an act changes the extra amount of one key of a budget in the current period. The spent amount stays.
+
+import type { ExtraEntry, Extras } from '../bucket/extras.ts';
+import { isMap } from '../common/plain-value.ts';
+import { MAX_STEPS } from '../policy/value/amount.ts';
+import { type BudgetAction, type BudgetFigures, type BudgetResult, isWhole } from './budget-action.ts';
+
+/** Most acts that are remembered for one key. Older acts can be neither retried nor undone. */
+export const MAX_ENTRIES = 32;
+
+const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
+
+/** The state of one key of a budget before an act. */
+export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
+  readonly extras: Extras | undefined;
+  /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
+  readonly held: number;
+  readonly leased: number;
+  /** When its period began, by the wall clock. */
+  readonly startMs: number;
+};
+
+/** `extras`: the new extra amounts; absent if nothing changes. */
+export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
+
+/** The effect of an act. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
+export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasChange {
+  const { extras: before = NO_EXTRAS, limit, spent } = state;
+  const known = before.entries.find(({ id }) => id === action.id);
+  if (known !== undefined)
+    return { result: { outcome: 'repeated', units: known.units, ...figuresOf(state, before) } };
+  if (action.atMs < Math.max(state.startMs, before.fromMs)) return { result: { outcome: 'expired' } };
+  if (action.kind === 'undo') return undo(state, before, action);
+  if (limit === 0) return { result: { outcome: 'forbidden' } };
+  const units = action.kind === 'add' ? action.units : Math.max(0, spent - before.units);
+  if (before.units + units > MAX_STEPS) return { result: { outcome: 'too-large' } };
+  const entry = { id: action.id, isReset: action.kind === 'reset', atMs: action.atMs, units, kept: units };
+  return done(state, raise(before, entry, units), entry);
+}
+
+/** True if an undo would take back more after sidecars have returned their shares. */
+export function wantsLeased(state: BudgetState, action: BudgetAction): boolean {
+  const takenOf = ({ result }: ExtrasChange): number => (result.outcome === 'done' ? result.units : 0);
+  return takenOf(changeExtras({ ...state, leased: 0 }, action)) > takenOf(changeExtras(state, action));
+}
+
+function undo(
+  state: BudgetState,
+  before: Extras,
+  { id, atMs, of }: BudgetAction & { kind: 'undo' },
+): ExtrasChange {
+  const at = before.entries.findIndex((entry) => entry.id === of);
+  const given = before.entries[at];
+  if (given === undefined) return { result: { outcome: 'no-such-act' } };
+  const later = before.entries.slice(at + 1).reduce((sum, { kept }) => sum + kept, 0);
+  const units = Math.min(given.kept, figuresOf(state, before).left - state.leased - later);
+  if (units <= 0) return { result: { outcome: 'spent' } };
+  const entries = before.entries.with(at, { ...given, kept: given.kept - units });
+  return done(
+    state,
+    { ...raise(before, given, -units), entries },
+    { id, isReset: false, atMs, units, kept: 0 },
+  );
+}
+
+function raise(extras: Extras, { isReset }: ExtraEntry, units: number): Extras {
+  return { ...extras, units: extras.units + units, resetUnits: extras.resetUnits + (isReset ? units : 0) };
+}
+
+function done(state: BudgetState, changed: Extras, entry: ExtraEntry): ExtrasChange {
+  const entries = [...changed.entries, entry];
+  const dropped = entries.length > MAX_ENTRIES ? entries.shift() : undefined;
+  const extras = { ...changed, entries, fromMs: Math.max(changed.fromMs, (dropped?.atMs ?? -1) + 1) };
+  return { extras, result: { outcome: 'done', units: entry.units, ...figuresOf(state, extras) } };
+}
+
+/** The status of a budget with these extra amounts. */
+export function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras = NO_EXTRAS): BudgetFigures {
+  return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
+}
+
+/** Validates JSON data as Extras. */
+export function isExtras(data: unknown): data is Extras {
+  const isEntry = (entry: unknown): boolean =>
+    isMap(entry) &&
+    typeof entry.id === 'string' &&
+    typeof entry.isReset === 'boolean' &&
+    [entry.atMs, entry.units, entry.kept].every(isWhole);
+  return (
+    isMap(data) &&
+    [data.units, data.resetUnits, data.fromMs].every(isWhole) &&
+    Array.isArray(data.entries) &&
+    data.entries.every(isEntry)
+  );
+}

@@ -1,0 +1,46 @@
+// A sidecar's next round at a crowded bucket. The owner's side is core/lease/owner/rounds.ts.
+// Invariant: while the sidecar waits for its round, at most one call of this share is reserved at the owner.
+
+import type { ShareAnswer } from '../protocol/share-messages.ts';
+
+/** After the sidecar takes its round, other calls wait at most this long for the answer. */
+const ANSWER_MS = 2_000;
+
+/** The round of one share. */
+export class SidecarRound {
+  /** Undefined while the sidecar may send requests at any time. */
+  #atMs: number | undefined;
+  /** The units that a round brings. */
+  #share = 0;
+  #hasReservedAhead = false;
+
+  /** Must the sidecar still wait for its round? */
+  isAhead(nowMs: number): boolean {
+    return this.#atMs !== undefined && nowMs < this.#atMs;
+  }
+
+  /** Applies the owner's answer. */
+  apply({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
+    this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
+    this.#share = share;
+  }
+
+  /** Lets the sidecar send requests at any time. */
+  end(): void {
+    this.#atMs = undefined;
+  }
+
+  /** Call this when the share is reported. If the round has come, that report uses it. */
+  take(nowMs: number): void {
+    if (this.#atMs === undefined || nowMs < this.#atMs) return;
+    this.#atMs = nowMs + ANSWER_MS;
+    this.#hasReservedAhead = false;
+  }
+
+  /** May a call be reserved before the round? Once per round, if the call is larger than what a round brings. */
+  reservesAhead(units: number): boolean {
+    if (this.#hasReservedAhead || this.#share === 0 || units <= this.#share) return false;
+    this.#hasReservedAhead = true;
+    return true;
+  }
+}

@@ -1,0 +1,54 @@
+// Notices about runaways that are not stopped. No state shows that a runaway continues, so each notice lasts for a
+// fixed time after its last report.
+
+import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
+import type { Notice } from './notice.ts';
+import { hourOf, sumUpByNamespace } from './storm.ts';
+
+/** `creep`: unusually high usage by many callers together. */
+export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep'] as const;
+
+export type RunawayReport = {
+  readonly rule: (typeof NOTICED_RULES)[number];
+  /** '' for a creep. */
+  readonly agent: string;
+  /** What was detected, and its consequence. */
+  readonly sentences: string;
+};
+
+export const RUNAWAY_NOTICE_MS = 900_000;
+
+/** The most reports that are kept per namespace. */
+const MAX_REPORTS = 1_000;
+
+const WAY_OUT = 'Look at what the agent does, and stop it if that is not meant.';
+
+/** One notice an hour for an agent and a rule, however many conversations and sidecars report it. */
+export class RunawayNotices {
+  readonly #byNamespace = new Map<string, Map<string, Notice>>();
+
+  add(namespace: string, { rule, agent, sentences }: RunawayReport, wallMs: number): void {
+    const notices = this.#byNamespace.get(namespace) ?? new Map<string, Notice>();
+    this.#byNamespace.set(namespace, notices);
+    const key = `${rule} ${agent}`;
+    if (notices.size >= MAX_REPORTS && !notices.has(key)) return;
+    notices.set(key, {
+      kind: 'FlyballRunaway',
+      labels: { namespace, ...(agent !== '' && { agent }), rule },
+      occasion: String(hourOf(wallMs)),
+      cause: sentences,
+      wayOut: WAY_OUT,
+      untilMs: wallMs + RUNAWAY_NOTICE_MS,
+    });
+  }
+
+  /** Returns the active notices, and drops the expired ones. */
+  at(wallMs: number): Notice[] {
+    for (const [namespace, notices] of this.#byNamespace) {
+      for (const [key, { untilMs }] of notices) if (untilMs <= wallMs) notices.delete(key);
+      if (notices.size === 0) this.#byNamespace.delete(namespace);
+    }
+    const all = [...this.#byNamespace.values()].flatMap((notices) => [...notices.values()]);
+    return sumUpByNamespace(all, { words: 'runaways were noticed', wayOut: WAY_OUT }, wallMs);
+  }
+}

@@ -1,0 +1,35 @@
+// Notices about stops that people or runaway rules have made.
+
+import { toTimestamp } from '../common/timestamp.ts';
+import { activeAt, type StopAction } from '../stops/stop-action.ts';
+import { partsOf, targetAsFlags, targetInWords } from '../stops/target-words.ts';
+import type { Notice, ToCommand } from './notice.ts';
+import { sumUpByNamespace } from './storm.ts';
+
+/** One notice for each active stop. Many quarantines are summarized; stops by people never are. */
+export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
+  const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
+  const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
+  const wayOut = `Each goes on by itself. \`${toCommand('stops')}\` lists them.`;
+  return [
+    ...notices.filter(({ kind }) => kind === 'FlyballStop'),
+    ...sumUpByNamespace(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
+  ];
+}
+
+function toNotice({ target, by, reason, atMs, untilMs }: StopAction, toCommand: ToCommand): Notice {
+  const what = targetInWords(target);
+  const resume = `\`${toCommand(`resume ${targetAsFlags(target)}`)}\``;
+  return {
+    kind: target.runaway === undefined ? 'FlyballStop' : 'FlyballRunawayStopped',
+    labels: Object.fromEntries(partsOf(target)),
+    // Whole seconds, as a stop is stored.
+    occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
+    cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,
+    wayOut: Number.isFinite(untilMs)
+      ? `It goes on at ${toTimestamp(untilMs)}, or now if you resume it: ${resume}.`
+      : `It goes on when somebody resumes it: ${resume}.`,
+    untilMs,
+    ending: `The stop of ${what} is over.`,
+  };
+}

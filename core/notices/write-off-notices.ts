@@ -1,0 +1,72 @@
+// Notices about shares of budgets that were lost with their sidecars. No state shows a loss afterwards, so each notice
+// lasts for a fixed time.
+
+import { partsOfRule } from '../budgets/budget-name.ts';
+import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
+import { policyLabel } from '../denial/denial.ts';
+import { describeAmount } from '../page/sentences.ts';
+import type { Notice, ToCommand } from './notice.ts';
+import { sumUpByNamespace } from './storm.ts';
+
+const NOTICE_MS = 900_000;
+
+/** All that was written off of one budget with one sidecar, NAMESPACE/NAME: one write-off for each key. */
+export type BudgetLoss = { readonly sidecar: string; readonly writeOffs: readonly [WriteOff, ...WriteOff[]] };
+
+/** What happened, and what a person can do. The command names the key only if there is one, and `mayNameKey`. */
+export function describeLoss(
+  { sidecar, writeOffs }: BudgetLoss,
+  toCommand: ToCommand,
+  mayNameKey = true,
+): Pick<Notice, 'cause' | 'wayOut'> {
+  const [first] = writeOffs;
+  const { name, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
+  const units = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
+  const keys = writeOffs.length > 1 ? `, in ${writeOffs.length} keys,` : '';
+  const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
+  return {
+    cause: `The sidecar ${sidecar} is lost. Its share of ${describeAmount(unit, units)} of the budget ${name}${keys} counts as spent.`,
+    wayOut:
+      words === undefined
+        ? wayOutByHistory(toCommand)
+        : `If it has not spent that, give it back: \`${toCommand(`budget ${words}`)}\`.`,
+  };
+}
+
+/** One notice for each sidecar and budget. */
+export class WriteOffNotices {
+  readonly #toCommand: ToCommand;
+  #notices: Notice[] = [];
+
+  constructor(toCommand: ToCommand) {
+    this.#toCommand = toCommand;
+  }
+
+  add(loss: BudgetLoss): void {
+    const [{ act: action }] = loss.writeOffs;
+    const { namespace, policy, limit } = partsOfRule(action.bucket.ruleId);
+    this.#notices.push({
+      kind: 'FlyballBudgetWrittenOff',
+      labels: {
+        ...(namespace !== undefined && { namespace }),
+        policy: policyLabel({ namespace, name: policy }),
+        limit,
+        sidecar: loss.sidecar,
+      },
+      occasion: action.id,
+      ...describeLoss(loss, this.#toCommand),
+      untilMs: action.atMs + NOTICE_MS,
+    });
+  }
+
+  /** Returns the active notices, and drops the expired ones. */
+  at(wallMs: number): Notice[] {
+    this.#notices = this.#notices.filter(({ untilMs }) => untilMs > wallMs);
+    const wayOut = wayOutByHistory(this.#toCommand);
+    return sumUpByNamespace(this.#notices, { words: 'shares of budgets were written off', wayOut }, wallMs);
+  }
+}
+
+function wayOutByHistory(toCommand: ToCommand): string {
+  return `\`${toCommand('budget history')}\` shows how to give back what was not spent.`;
+}

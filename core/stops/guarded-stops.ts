@@ -1,0 +1,44 @@
+// The stops of a process whose agent can write to the stops file. A new line can add a stop, but cannot lift or shorten
+// one.
+
+import type { StopTarget } from '../policy/stop-rule.ts';
+import { applyAction, isSameTarget, type StopAction } from './stop-action.ts';
+
+export class GuardedStops {
+  #stops: readonly StopAction[];
+  #lines: readonly string[];
+
+  /** `actions` is the file's content before the agent starts. All of these acts count. */
+  constructor(actions: readonly StopAction[]) {
+    this.#stops = actions.reduce(applyAction, []);
+    this.#lines = actions.map(toLine);
+  }
+
+  /** The stops, including any that have expired. */
+  get stops(): readonly StopAction[] {
+    return this.#stops;
+  }
+
+  /** Adds the stops that are new in the file. `actions` is its current content. */
+  follow(actions: readonly StopAction[]): void {
+    const lines = actions.map(toLine);
+    const firstNew = lines.findIndex((line, at) => line !== this.#lines[at]);
+    if (firstNew < 0) return;
+    this.#lines = lines;
+    for (const action of actions.slice(firstNew)) {
+      const held = this.#stops.find(({ target }) => isSameTarget(target, action.target));
+      // Do not use `applyAction`: a line with a time in the future would end the other stops.
+      if (action.kind === 'stop' && action.untilMs >= (held?.untilMs ?? 0))
+        this.#stops = [...this.#stops.filter((stop) => stop !== held), action];
+    }
+  }
+
+  /** Lifts a stop, after a person has confirmed that. */
+  lift(target: StopTarget): void {
+    this.#stops = this.#stops.filter((stop) => !isSameTarget(stop.target, target));
+  }
+}
+
+function toLine(action: StopAction): string {
+  return JSON.stringify(action);
+}

@@ -1,0 +1,28 @@
+// The list of a control plane's stops, as it is stored in etcd, sent to sidecars, and saved by them.
+
+import { isMap } from '../common/plain-value.ts';
+import { parseActions, type StopAction, toActionData } from './stop-action.ts';
+
+export type StopList = {
+  /** Ascending; 0 before the first act. */
+  readonly revision: number;
+  readonly stops: readonly StopAction[];
+};
+
+export const NO_STOPS: StopList = { revision: 0, stops: [] };
+
+/** As JSON, in format 1 of docs/compatibility.md. */
+export function formatStopList({ revision, stops }: StopList): string {
+  return JSON.stringify({ revision, stops: stops.map(toActionData) });
+}
+
+/** Reads what `formatStopList` wrote; undefined for anything else. */
+export function parseStopList(text: string): StopList | undefined {
+  try {
+    const data: unknown = JSON.parse(text);
+    if (!isMap(data) || !Number.isSafeInteger(data.revision) || !Array.isArray(data.stops)) return undefined;
+    return { revision: Number(data.revision), stops: parseActions(data.stops) };
+  } catch {
+    return undefined;
+  }
+}

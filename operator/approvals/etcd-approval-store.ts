@@ -1,0 +1,122 @@
+// The requests for approval of a control plane, in etcd below /flyball/v1/approvals/:
+//
+//   books/NAMESPACE                    the requests of one namespace; without one, those about budgets of the cluster
+//   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
+
+import type { ApprovalStore } from '../../admin/approval-keeper.ts';
+import type { Approval } from '../../core/approvals/approval.ts';
+import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approvals/approval-list.ts';
+import { toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { parseApprovals } from '../../core/approvals/parse-approval.ts';
+import { toPendingWrite } from '../budgets/budget-register.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
+
+export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
+export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
+
+/** Ends each name, so that none is the prefix of another. */
+const END = '/';
+
+export class EtcdApprovalStore implements ApprovalStore {
+  readonly #store: Store;
+  #recent = new Map<string, { readonly revision: number; readonly list: ApprovalList }>();
+  /**
+   * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
+   * retry.
+   */
+  readonly #steps = new Map<string, Promise<unknown>>();
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Keeps `recent` up to date. Returns a function that stops the watch. */
+  watch(): () => void {
+    return this.#store.watch(BOOKS, ({ entries }) => {
+      this.#recent = new Map(
+        entries.map((entry) => {
+          const known = this.#recent.get(nameOf(entry));
+          const revision = entry.modRevision;
+          return [nameOf(entry), known?.revision === revision ? known : { revision, list: toBook(entry) }];
+        }),
+      );
+    });
+  }
+
+  recent(name: string): ApprovalList {
+    return this.#recent.get(name)?.list ?? [];
+  }
+
+  /** The open requests as the watch last saw them, each with the name of its book. */
+  open(wallMs: number): [string, Approval][] {
+    return [...this.#recent].flatMap(([name, { list }]) =>
+      withoutEnded(list, wallMs)
+        .filter(({ state }) => state === 'open')
+        .map((approval): [string, Approval] => [name, approval]),
+    );
+  }
+
+  update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    const run = (): Promise<Result> => this.#write(BOOKS + encodeURIComponent(name) + END, step);
+    const done = (this.#steps.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
+      if (this.#steps.get(name) === done) this.#steps.delete(name);
+    });
+    this.#steps.set(name, done);
+    return done;
+  }
+
+  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
+    const { entries } = await this.#store.read(BOOKS);
+    return new Map(entries.map((entry) => [nameOf(entry), toBook(entry)]));
+  }
+
+  async history(): Promise<readonly Approval[]> {
+    const { entries } = await this.#store.read(ANSWERS);
+    return parseApprovals(entries.map(({ value }) => parseJsonMap(value)));
+  }
+
+  /** Deletes requests that have ended, and with them their arguments. */
+  async sweep(wallMs: number): Promise<void> {
+    for (const [name, { list }] of this.#recent)
+      if (withoutEnded(list, wallMs) !== list)
+        await this.update(name, (stored) => ({ list: withoutEnded(stored, wallMs), result: undefined }));
+  }
+
+  async #write<Result>(key: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    for (;;) {
+      const [entry] = (await this.#store.read(key)).entries;
+      const before = toBook(entry);
+      const { list, result, answered } = step(before);
+      if (list === before) return result;
+      const change: StoreChange =
+        list.length === 0
+          ? { kind: 'delete', key }
+          : { kind: 'put', key, value: JSON.stringify({ requests: list }) };
+      const { kind } = await this.#store.write(
+        [isAsRead(key, entry)],
+        answered === undefined ? [change] : [change, ...toChanges(answered)],
+      );
+      if (kind === 'written') return result;
+    }
+  }
+}
+
+/**
+ * An approved amount is queued in the same write as the answer. An answer cannot be repeated, so its effect must not
+ * depend on this replica staying alive.
+ */
+function toChanges(answered: Approval): StoreChange[] {
+  const { answeredMs, id, state } = answered;
+  const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
+  const extra = toExtraAmount(answered);
+  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
+}
+
+function toBook(entry: StoreEntry | undefined): ApprovalList {
+  return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
+}
+
+function nameOf({ key }: StoreEntry): string {
+  return new URLSearchParams(`name=${key.slice(BOOKS.length, -END.length)}`).get('name') ?? '';
+}

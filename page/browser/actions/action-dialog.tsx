@@ -1,0 +1,129 @@
+// The dialogs for acts. On a single machine, each also asks for the code of the terminal.
+
+import type { ComponentChildren } from 'preact';
+import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
+import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
+import { nowMs } from '../data/clock.ts';
+import type { WriteRequest } from '../data/request.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { LimitName } from '../parts/figures.tsx';
+import type { AgentRef } from '../parts/link.tsx';
+import { parseField, toField, unitWord } from '../words/amounts.ts';
+import { keyWords, spanWords, usedWords } from '../words/limits.ts';
+import { HOUR_MS, nextMidnight } from '../words/times.ts';
+import { closeDialog, dialog, needsCode, perform } from './action.ts';
+import { type Entered, Field, Form } from './form.tsx';
+import { SignInForm } from './sign-in.tsx';
+
+/** When a stop ends, by the label of the choice. */
+const ENDS: Readonly<Record<string, (nowMs: number) => number | undefined>> = {
+  'somebody resumes it': () => undefined,
+  'in one hour': (ms) => ms + HOUR_MS,
+  'tomorrow, 00:00': nextMidnight,
+};
+
+/** The open dialog, if any. */
+export function ActionDialog() {
+  const open = dialog.value;
+  switch (open?.kind) {
+    case undefined:
+      return null;
+    case 'stop':
+      return <StopDialog agent={open.agent} />;
+    case 'more':
+      return <MoreDialog who={open.who} limit={open.limit} />;
+    case 'code':
+      return <FormDialog title={open.act.title} verb={open.act.verb} toChange={() => open.act.change} />;
+    case 'sign-in':
+      return (
+        <Dialog kind="ask" title="Sign in to answer" onClose={closeDialog}>
+          <SignInForm onCancel={closeDialog} />
+        </Dialog>
+      );
+  }
+}
+
+function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentRef }) {
+  const toChange = (entered: Entered): WriteRequest => {
+    const untilMs = ENDS[entered('until')]?.(nowMs.value);
+    const until = untilMs === undefined ? null : new Date(untilMs).toISOString();
+    const body: StopRequest = { on: { namespace, agent: name }, until, reason: entered('reason') };
+    return { method: 'POST', path: 'stops', body };
+  };
+  return (
+    <FormDialog
+      title={
+        <>
+          Stop <bdi>{name}</bdi>?
+        </>
+      }
+      verb="Stop"
+      toChange={toChange}
+    >
+      <p>Its open answers end within a second, new calls are denied, and its subagents stop too.</p>
+      <fieldset>
+        <legend>Until</legend>
+        {Object.keys(ENDS).map((end, at) => (
+          <label key={end} class="choice">
+            <input type="radio" name="until" value={end} defaultChecked={at === 0} />
+            {end}
+          </label>
+        ))}
+      </fieldset>
+      <Field label="Reason, for your team (optional)" name="reason" maxLength={MAX_REASON_LENGTH} />
+    </FormDialog>
+  );
+}
+
+function MoreDialog({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
+  const { unit, quota } = limit;
+  const fifth = toField(unit, Math.ceil(Number((quota / 5).toPrecision(2))));
+  const toChange = (entered: Entered): WriteRequest | string => {
+    const amount = parseField(unit, entered('amount'));
+    if (amount === undefined) return `Write an amount above 0, such as ${fifth}.`;
+    return { method: 'POST', path: 'extras', body: { limit: limit.id, amount } satisfies ExtraRequest };
+  };
+  const label = `More ${unitWord(unit)} ${spanWords(limit)}`;
+  return (
+    <FormDialog
+      title={
+        <>
+          Allow <bdi>{who}</bdi> more
+        </>
+      }
+      verb="Allow"
+      toChange={toChange}
+    >
+      <p>Only this once: the policy stays as it is.</p>
+      <p class="quiet">
+        <LimitName limit={limit} />, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
+      </p>
+      <Field label={label} name="amount" inputMode="decimal" defaultValue={fifth} required />
+    </FormDialog>
+  );
+}
+
+type FormDialogProps = {
+  readonly title: ComponentChildren;
+  readonly verb: string;
+  /** The request, or what is wrong with the fields. */
+  readonly toChange: (entered: Entered) => WriteRequest | string;
+  readonly children?: ComponentChildren;
+};
+
+function FormDialog({ title, verb, toChange, children }: FormDialogProps) {
+  const submit = async (entered: Entered): Promise<string> => {
+    const change = toChange(entered);
+    return typeof change === 'string' ? change : perform(change, entered('code'));
+  };
+  return (
+    <Dialog kind="ask" title={title} onClose={closeDialog}>
+      <Form verb={verb} onSubmit={submit} onCancel={closeDialog}>
+        {children}
+        {needsCode() && (
+          <Field label="Code that the terminal of flyball shows" name="code" spellcheck={false} required />
+        )}
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,71 @@
+// The buttons for acts. Each names its action, and for screen readers also its target.
+
+import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
+import type { AgentRef } from '../parts/link.tsx';
+import { counted, exactAmount } from '../words/amounts.ts';
+import { type Act, dialog, type OpenDialog, start } from './action.ts';
+
+/** The agent's name, or the number of agents. For a stop that matches no agent, its target. */
+export function whoIsBlocked({ agents, count, target }: Blocked): string {
+  return (count > 1 ? undefined : (agents[0]?.name ?? target)) ?? counted(count, 'agent');
+}
+
+/** The buttons with which the viewer may unblock these agents. */
+export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
+  const { state, asks, limit, mayAct } = blocked;
+  const [who, id] = [whoIsBlocked(blocked), encodeURIComponent(blocked.id)];
+  if (!mayAct) return null;
+  if (state === 'denied') return limit && <MoreButton who={who} limit={limit} />;
+  if (state === 'stopped')
+    return (
+      <ActionButton
+        act={{ title: `Resume ${who}`, verb: 'Resume', change: { method: 'DELETE', path: `stops/${id}` } }}
+      />
+    );
+  const answer = (allow: boolean) => ({ method: 'POST', path: `answers/${id}`, body: { allow } }) as const;
+  const verb = asks === null ? 'Allow' : `Allow ${exactAmount(asks.unit, asks.amount)}`;
+  const title = `${verb} ${asks === null ? 'the tool call of' : 'more for'} ${who}`;
+  return (
+    <>
+      <ActionButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false) }} />
+      <ActionButton act={{ title, verb, change: answer(true) }} class="button main" />
+    </>
+  );
+}
+
+export function MoreButton({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
+  return (
+    <DialogButton text="Allow more…" label={`Allow more… for ${who}`} opens={{ kind: 'more', who, limit }} />
+  );
+}
+
+export function StopButton({ agent }: { readonly agent: AgentRef }) {
+  return <DialogButton text="Stop…" label={`Stop… ${agent.name}`} opens={{ kind: 'stop', agent }} />;
+}
+
+function ActionButton({
+  act: action,
+  class: names = 'button',
+}: {
+  readonly act: Act;
+  readonly class?: string;
+}) {
+  // Ignore the second click of a double click: another agent's line may have moved under the pointer.
+  const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(action));
+  return (
+    <button type="button" class={names} aria-label={action.title} onClick={click}>
+      {action.verb}
+    </button>
+  );
+}
+
+function DialogButton(props: { readonly text: string; readonly label: string; readonly opens: OpenDialog }) {
+  const open = (): void => {
+    dialog.value = props.opens;
+  };
+  return (
+    <button type="button" class="button" aria-label={props.label} onClick={open}>
+      {props.text}
+    </button>
+  );
+}

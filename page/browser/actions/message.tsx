@@ -1,0 +1,38 @@
+import { useEffect, useRef } from 'preact/hooks';
+import { CloseButton } from '../parts/dialog.tsx';
+import { message, start } from './action.ts';
+
+/** The last message that has taken the focus. */
+let focused: unknown;
+
+/** The result of the last act. It stays until dismissed, and takes the focus once, so that Undo is one Tab away. */
+export function Message() {
+  const ref = useRef<HTMLParagraphElement>(null);
+  const said = message.value;
+  useEffect(() => {
+    if (said !== focused) ref.current?.focus({ preventScroll: true });
+    focused = said;
+  }, [said]);
+  if (said === undefined) return null;
+  const change = { method: 'POST', path: 'undo', body: { undo: said.undo } } as const;
+  const dismiss = (): void => {
+    message.value = undefined;
+  };
+  return (
+    <div class="message">
+      <p ref={ref} role="status" tabIndex={-1}>
+        {said.text}
+      </p>
+      {said.undo !== null && (
+        <button
+          type="button"
+          class="link shown"
+          onClick={() => void start({ title: 'Undo', verb: 'Undo', change })}
+        >
+          Undo
+        </button>
+      )}
+      <CloseButton label="Dismiss" onClick={dismiss} />
+    </div>
+  );
+}

@@ -1,0 +1,50 @@
+// The sign-in form for a pasted token. For sign-in by link see data/session.ts.
+
+import { refresh } from '../data/polled.ts';
+import { linkProblem, readSession, session, signIn } from '../data/session.ts';
+import { Note } from '../parts/note.tsx';
+import { closeDialog } from './action.ts';
+import { type Entered, Field, Form } from './form.tsx';
+
+/** The only view of a user who may not read. */
+export function SignInView() {
+  if (session.value?.proof !== 'sign-in')
+    return (
+      <h1 tabIndex={-1}>
+        You may not read this page. <span>Ask whoever runs Flyball for access.</span>
+      </h1>
+    );
+  return (
+    <section>
+      <h1 tabIndex={-1}>
+        Sign in. <span>You see the namespaces that you may read.</span>
+      </h1>
+      <Note text={linkProblem.value} />
+      <SignInForm />
+    </section>
+  );
+}
+
+export function SignInForm({ onCancel }: { readonly onCancel?: () => void }) {
+  return (
+    <Form verb="Sign in" onSubmit={submit} onCancel={onCancel}>
+      <p>
+        Open the link that <code>kubectl flyball page</code> or <code>flyball control</code> prints, or paste
+        a token of the cluster.
+      </p>
+      <Field label="Token or link" name="token" type="password" required />
+    </Form>
+  );
+}
+
+async function submit(entered: Entered): Promise<string> {
+  const text = entered('token');
+  const problem = await signIn(new URLSearchParams(text.split('#')[1]).get('link') ?? text);
+  if (problem !== '') return problem;
+  await readSession();
+  if (session.value?.name === null)
+    return 'The browser has not kept the sign-in. Allow cookies for this page.';
+  closeDialog();
+  refresh();
+  return '';
+}

@@ -1,0 +1,75 @@
+// The program that starts a sidecar: what it gives to every part, and the events that it receives.
+
+import type { Approval, Question } from '../../core/approvals/approval.ts';
+import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
+import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { PolicyName, Reason } from '../../core/denial/denial.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
+import type { Warning } from '../../core/view/standing.ts';
+import type { Log, LogLevel } from '../../runtime/log.ts';
+import type { Confirmation } from '../identity/confirmation.ts';
+import type { Workload } from '../identity/identity.ts';
+import type { DecisionOutcome } from '../observe/records/log-line.ts';
+import type { Provider } from '../protocol/providers.ts';
+
+export type HostProgram = {
+  /** The version of this build. */
+  readonly version: string;
+  readonly workload: Workload;
+  readonly log: Log;
+  readonly providers: readonly Provider[];
+  /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
+  readonly stopFolder?: string | undefined;
+  /**
+   * The same folder, if this process may add to it: quarantines, stops from its page, answers to approval requests,
+   * changes of budgets, and which notices were sent. Undefined: these end with the process.
+   */
+  readonly recordFolder?: string | undefined;
+  /** How a person proves their presence to lift a stop or allow more. Undefined: those routes are not served. */
+  readonly confirmation?: Confirmation | undefined;
+  readonly onEvent: OnEvent;
+};
+
+/** The limit that decided a call, or only the policy if no limit did. */
+export type Binding = { readonly policy: PolicyName; readonly limit?: string };
+
+/** A call that was held, denied or given another model, or that a Shadow policy would have treated so. */
+export type LimitedCall = {
+  /** The id of the decision. */
+  readonly id: string;
+  readonly wallMs: number;
+  readonly agent: string;
+  readonly tool: string;
+  readonly outcome: DecisionOutcome;
+  /** Undefined if the call was allowed. */
+  readonly reason: Reason | undefined;
+  /** The limit or policy that decided. Undefined if no policy did. */
+  readonly binding: Binding | undefined;
+  /** The wait that the denial asked of the caller; 0 = none. */
+  readonly waitMs: number;
+  readonly heldMs: number;
+  readonly modelChange?: ModelChange | undefined;
+};
+
+export type SidecarEvent =
+  /** After every change of policies, including a rejected one. */
+  | { readonly kind: 'policies-changed'; readonly load: PolicyLoad; readonly revision: number }
+  /** A bucket has reached a band of `warnAt`. Once per band. */
+  | { readonly kind: 'limit-warning'; readonly warning: Warning }
+  /** A call was not allowed at once, or a Shadow policy would have limited it. */
+  | { readonly kind: 'call-limited'; readonly call: LimitedCall }
+  /** A file cannot be written any more, or budgets are saved again. */
+  | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel }
+  /** A command has made or lifted a stop. Also at startup, for each active stop. */
+  | { readonly kind: 'stop-changed'; readonly stop: StopAction; readonly isLifted: boolean }
+  /** This process has applied a top-up, a reset or an undo. */
+  | { readonly kind: 'budget-changed'; readonly act: BudgetAction; readonly done: BudgetDone }
+  /** Once for each runaway, and again when it is stopped. */
+  | { readonly kind: 'runaway'; readonly sentences: string }
+  /** Once for each approval request that a call waits for. The call's arguments are left out. */
+  | { readonly kind: 'approval-asked'; readonly asked: Question & { readonly id: string } }
+  | { readonly kind: 'approval-answered'; readonly approval: Approval };
+
+/** Called on the request path, so it must not throw. */
+export type OnEvent = (event: SidecarEvent) => void;

@@ -1,0 +1,354 @@
+// Every metric of the sidecar in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
+// In labels, a policy is `namespace/name` and a cluster policy is `/name`. A model name has no platform, owner or date.
+
+import { NOTICE_METRICS } from '../../common/notices/notice-metrics.ts';
+import { TROUBLES } from '../../core/adaptive/pace.ts';
+import { CALL_KINDS } from '../../core/call/call.ts';
+import { DENY_CLASSES, type Reason } from '../../core/denial/denial.ts';
+import { TRUSTS } from '../../core/key/key.ts';
+import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../../core/runaways/runaway-rules.ts';
+import { FINAL_STATES, TASK_WRITES } from '../../core/tasks/task.ts';
+import {
+  createInstruments,
+  type Instruments,
+  type MetricsTable,
+  PROCESS_METRICS,
+} from '../../runtime/instruments.ts';
+import type { Telemetry } from '../../runtime/telemetry.ts';
+import { DECISION_OUTCOMES, RESERVE_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
+
+/** `none`: no response was sent, because the caller had disconnected. */
+const STATUS_CLASSES = ['2xx', '3xx', '4xx', '5xx', 'none'] as const;
+
+/** Denial reasons that are caused by the request itself, not by a limit. */
+export const BAD_INPUT_REASONS = [
+  'MALFORMED_REQUEST',
+  'UPGRADE_NOT_FORWARDED',
+  'UNKNOWN_ROUTE',
+  'BODY_TOO_LARGE',
+  'IDENTITY_INVALID',
+] as const satisfies readonly Reason[];
+
+export const METRICS = {
+  decisions: {
+    name: 'flyball_decisions_total',
+    type: 'counter',
+    unit: '',
+    labels: {
+      policy: 'open',
+      limit: 'open',
+      outcome: DECISION_OUTCOMES,
+      class: [...DENY_CLASSES, 'none'],
+    },
+    doc: 'Decisions by the limit that determined them (`policy` and `limit` are `none` if no limit did). `shadow`: the call would have been denied if the policy were enforced. `aborted`: the caller disconnected while the call was held',
+  },
+  calls: {
+    name: 'flyball_calls_total',
+    type: 'counter',
+    unit: '',
+    labels: { upstream: 'open', kind: CALL_KINDS, outcome: SETTLE_OUTCOMES, status: STATUS_CLASSES },
+    doc: 'Finished calls, by outcome and by the class of the status that the caller got',
+  },
+  tokens: {
+    name: 'flyball_tokens_total',
+    type: 'counter',
+    unit: '',
+    labels: {
+      agent: 'open',
+      upstream: 'open',
+      model: 'open',
+      direction: ['input', 'cache_read', 'cache_write', 'output'],
+    },
+    doc: 'Tokens of settled calls, as the provider reported them or else as estimated',
+  },
+  spend: {
+    name: 'flyball_spend_micros_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open', model: 'open' },
+    doc: 'Spend of settled calls in millionths of a US dollar',
+  },
+  guessedSpend: {
+    name: 'flyball_guessed_micros_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open', model: 'open' },
+    doc: 'The part of that spend whose price is a guess, because the model or its service tier has none',
+  },
+  modelChanges: {
+    name: 'flyball_model_changes_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', from: 'open', to: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'Allowed calls that got another model by `cheaperModels`, or in Shadow would have',
+  },
+  cutAnswers: {
+    name: 'flyball_cut_answers_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open' },
+    doc: 'Responses that ended at the output cap imposed by a limit with `reserve: Strict`',
+  },
+  warnings: {
+    name: 'flyball_limit_warnings_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', band: 'open' },
+    doc: 'Times that a bucket reached a band of `warnAt` (in percent). Each band counts once until the bucket has recovered',
+  },
+  adaptiveLimit: {
+    name: 'flyball_adaptive_limit_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', upstream: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'The current fraction of an adaptive limit, for each upstream that has had calls: 1 is the full limit, 0 is a pause',
+  },
+  adaptations: {
+    name: 'flyball_adaptations_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', upstream: 'open', cause: [...TROUBLES, 'paused'] },
+    doc: 'Times that an adaptive limit shrank, or in Shadow would have. Each cause counts once until the limit has fully recovered',
+  },
+  estimateError: {
+    name: 'flyball_estimate_error_ratio',
+    type: 'histogram',
+    unit: '',
+    labels: { direction: ['input', 'output'], text: ['prose', 'code', 'non_ascii', 'unseen'] },
+    buckets: [0.01, 0.02, 0.05, 0.1, 0.15, 0.2, 0.3, 0.5, 1, 2, 5, 10],
+    doc: 'Difference between estimated and reported tokens, as a fraction of the reported ones, by the main kind of input',
+  },
+  addedLatency: {
+    name: 'flyball_added_latency_seconds',
+    type: 'histogram',
+    unit: 'seconds',
+    labels: { kind: CALL_KINDS },
+    buckets: [0.000_05, 0.000_1, 0.000_2, 0.000_5, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25],
+    doc: 'Time from the parsed request to its dispatch, without the time it was held',
+  },
+  holdTime: {
+    name: 'flyball_hold_seconds',
+    type: 'histogram',
+    unit: 'seconds',
+    labels: { outcome: ['admitted', 'refused', 'aborted'] },
+    buckets: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10, 30, 60],
+    doc: 'Time that calls were held, by how the hold ended. `admitted`: allowed. `refused`: denied. `aborted`: the caller disconnected',
+  },
+  openReservations: {
+    name: 'flyball_open_reservations',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Allowed calls that are not settled yet',
+  },
+  concurrencyInUse: {
+    name: 'flyball_concurrency_in_use',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open' },
+    doc: 'Slots in use of each concurrency limit, over all its keys',
+  },
+  buckets: {
+    name: 'flyball_buckets',
+    type: 'gauge',
+    unit: '',
+    labels: { trust: TRUSTS },
+    doc: 'Buckets in the table, each the state of one limit for one key. `trusted`: the process knows every value of the key, or the key belongs to a verified user. `claimed`: any other key, with a client-supplied user, session, tool or model',
+  },
+  overflowBuckets: {
+    name: 'flyball_overflow_buckets',
+    type: 'gauge',
+    unit: '',
+    labels: { trust: TRUSTS },
+    doc: 'Buckets that are shared by all keys beyond a bound. A `trusted` one means that verified users share a bucket, or that a verified user creates too many keys',
+  },
+  useWriteFailures: {
+    name: 'flyball_state_write_failures_total',
+    type: 'counter',
+    unit: '',
+    labels: {},
+    doc: 'Failed writes of usage to the state directory. While writes fail, calls that spend from a budget are denied',
+  },
+  budgetActs: {
+    name: 'flyball_budget_acts_total',
+    type: 'counter',
+    unit: '',
+    labels: { act: ['add', 'reset', 'undo'] },
+    doc: 'Extra amounts, resets and undos that this process has applied to its budgets',
+  },
+  stops: {
+    name: 'flyball_stops',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Active stops that can apply to calls of this sidecar',
+  },
+  approvalRequests: {
+    name: 'flyball_approval_requests_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open' },
+    doc: 'Approval requests that calls of this sidecar have waited for',
+  },
+  parkedCalls: {
+    name: 'flyball_approval_waiting_calls',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Calls that wait for a person to answer an approval request',
+  },
+  runawayCalls: {
+    name: 'flyball_runaway_calls_total',
+    type: 'counter',
+    unit: '',
+    labels: {
+      policy: 'open',
+      action: ['Alert', 'Throttle', 'Quarantine'],
+      rule: RUNAWAY_RULES,
+      act: RUNAWAY_ACTS,
+    },
+    doc: 'Calls that matched a runaway rule, by what was done. Under `Alert`, by what `Throttle` would have done',
+  },
+  creeps: {
+    name: 'flyball_creeps_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', upstream: 'open', kind: CALL_KINDS },
+    doc: 'Days on which many callers together used one tool or model far more than usual, and no single caller explains it',
+  },
+  priorityWeight: {
+    name: 'flyball_priority_weight',
+    type: 'gauge',
+    unit: '',
+    labels: { limits: ['namespace', 'cluster'] },
+    doc: "Weight of this sidecar's priority under the shared limits of its namespace and of the cluster: from 1 (Background) through 4 (Normal) to 16 (Critical)",
+  },
+  heldCalls: {
+    name: 'flyball_held_calls',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Calls that this sidecar holds now, under its own limits or as runaways. Calls that an owner holds are not included',
+  },
+  controlReplicas: {
+    name: 'flyball_control_replicas',
+    type: 'gauge',
+    unit: '',
+    labels: { state: ['connected', 'lost', 'foreign'] },
+    doc: 'Control replicas by the state of their connection. `foreign` replicas use another registry and are ignored',
+  },
+  ownerlessLimits: {
+    name: 'flyball_ownerless_limits',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
+    doc: 'Shared limits whose owner is unavailable, 1 for each. `refused`: its calls are denied. `unshared`: this sidecar enforces it alone (failureMode Open). `part`: this sidecar uses its fallback allowance',
+  },
+  ownerClient: {
+    name: 'flyball_shared_ask_seconds',
+    type: 'histogram',
+    unit: 'seconds',
+    labels: { outcome: RESERVE_OUTCOMES },
+    buckets: [0.000_5, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2, 10, 60],
+    doc: "Time that a call's reserve requests took at the owners of shared limits, including holds. `refused`: an owner denied the call. `alone`: no owner was available, and this sidecar enforced the limits (failureMode Open). `unavailable`: no owner was available, and the call was denied. `abandoned`: the caller disconnected",
+  },
+  openTasks: {
+    name: 'flyball_open_tasks',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: 'Tasks that this sidecar runs, or whose end it has not stored yet',
+  },
+  tasksEnded: {
+    name: 'flyball_tasks_ended_total',
+    type: 'counter',
+    unit: '',
+    labels: { state: FINAL_STATES },
+    doc: 'Tasks whose end this sidecar has stored',
+  },
+  taskWrites: {
+    name: 'flyball_task_writes_total',
+    type: 'counter',
+    unit: '',
+    labels: { write: TASK_WRITES, outcome: ['written', 'conflict', 'failed'] },
+    doc: 'Writes to the task store. `conflict`: another write came first. `failed`: the store is full or unavailable',
+  },
+  ...NOTICE_METRICS,
+  taskWebhooks: {
+    name: 'flyball_task_webhooks_total',
+    type: 'counter',
+    unit: '',
+    labels: { outcome: ['delivered', 'failed'] },
+    doc: 'Attempts to send the webhook for the end of a task',
+  },
+  upstreamFailures: {
+    name: 'flyball_upstream_failures_total',
+    type: 'counter',
+    unit: '',
+    labels: { upstream: 'open', reason: ['unreachable', 'timeout', 'broken'] },
+    doc: 'Calls whose upstream was unreachable, timed out, or broke off its response',
+  },
+  pastSidecar: {
+    name: 'flyball_past_sidecar',
+    type: 'gauge',
+    unit: '',
+    labels: { upstream: 'open', certainty: ['sure', 'hint'] },
+    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](past-sidecar.md) in the last ten minutes. `hint`: other sites may share the address',
+  },
+  podSocketsVisible: {
+    name: 'flyball_pod_sockets_visible',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: "In a pod, 1 while the sidecar can see the pod's connections. At 0 it cannot detect calls that bypass it",
+  },
+  badInput: {
+    name: 'flyball_bad_input_total',
+    type: 'counter',
+    unit: '',
+    labels: { reason: BAD_INPUT_REASONS },
+    doc: 'Requests that were rejected because they could not be parsed or governed',
+  },
+  policyRevision: {
+    name: 'flyball_policy_revision',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open' },
+    doc: 'Revision of each active policy',
+  },
+  policyLoadFailures: {
+    name: 'flyball_policy_load_failures_total',
+    type: 'counter',
+    unit: '',
+    labels: {},
+    doc: 'Policy changes that were rejected as invalid. The last valid revision stays active',
+  },
+  spansDropped: {
+    name: 'flyball_spans_dropped_total',
+    type: 'counter',
+    unit: '',
+    labels: { cause: ['queue_full', 'export_failed'] },
+    doc: 'Spans that were dropped because the OpenTelemetry collector was too slow, unavailable, or rejected them',
+  },
+  logLinesDropped: {
+    name: 'flyball_ledger_lines_dropped_total',
+    type: 'counter',
+    unit: '',
+    labels: {},
+    doc: 'Decision log lines that were dropped because the disk was too slow or the pipe was closed',
+  },
+  ...PROCESS_METRICS,
+} as const satisfies MetricsTable;
+
+/** An instrument for each row of the table, under the name of its row. */
+export type Metrics = Instruments<typeof METRICS>;
+
+/** Defines every metric of the table. Call it once per Telemetry. */
+export function createMetrics(telemetry: Telemetry): Metrics {
+  return createInstruments(METRICS, telemetry);
+}
+
+/** The label value for an HTTP status; status 0 means that no response was sent. */
+export function toStatusClass(status: number): (typeof STATUS_CLASSES)[number] {
+  return STATUS_CLASSES[Math.floor(status / 100) - 2] ?? 'none';
+}

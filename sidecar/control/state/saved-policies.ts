@@ -1,0 +1,88 @@
+// Saves the control plane's policies across restarts, so that a sidecar can start while no replica is reachable.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isMissing } from '../../../common/state-file/replace-file.ts';
+import { SavedFile } from '../../../common/state-file/saved-file.ts';
+import { CLEAN_ID } from '../../../core/call/call.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { digestOf } from '../../../wire/digest.ts';
+import { readWhole } from '../../../wire/field.ts';
+import type { PolicyRevision } from '../../../wire/policies-message.ts';
+
+/** Policies that were active, and the lineage of their registry. */
+export type SavedRevision = PolicyRevision & { readonly lineage: string };
+
+const FILE = 'control-policies.jsonl';
+const FORMAT = 1;
+
+/** The file of saved policies. Only one process may use its folder. */
+export class SavedPolicies {
+  readonly path: string;
+  readonly #log: Log;
+  readonly #file: SavedFile;
+
+  constructor(folder: string, log: Log) {
+    this.path = join(folder, FILE);
+    this.#log = log;
+    this.#file = new SavedFile(this.path, 'policies', log);
+  }
+
+  /**
+   * The policies that were last saved; undefined if there are none. An unusable file is logged and ignored. Never
+   * rejects.
+   */
+  async read(): Promise<SavedRevision | undefined> {
+    try {
+      return parse(await readFile(this.path, 'utf8'));
+    } catch (error) {
+      if (!isMissing(error)) this.reportUnusable(error);
+      return undefined;
+    }
+  }
+
+  /** Logs that the file is unusable. The next policies replace it. */
+  reportUnusable(error: unknown): void {
+    this.#log.warn('kept policies cannot be used and are ignored', { file: this.path, error });
+  }
+
+  /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
+  keep(policies: SavedRevision): void {
+    this.#file.keep(format(policies));
+  }
+
+  /** Resolves once nothing is left to write. Never rejects. */
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
+
+/** Writes a header line, and then each document as it was received. */
+function format({ lineage, revision, documents }: SavedRevision): string {
+  const head = { format: FORMAT, lineage, revision, digest: digestOf(documents) };
+  return [JSON.stringify(head), ...documents, ''].join('\n');
+}
+
+/** Throws a Problem (INVALID) for anything that `format` did not write. */
+function parse(text: string): SavedRevision {
+  const [first = '', ...documents] = text.split('\n');
+  const head = parseHead(first);
+  if (head?.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);
+  const { lineage, revision, digest } = head;
+  // The text must end with a line feed.
+  if (documents.pop() !== '' || digest !== digestOf(documents)) throw new Problem('INVALID', 'it is damaged');
+  if (typeof lineage !== 'string' || !CLEAN_ID.test(lineage))
+    throw new Problem('INVALID', 'it names no registry');
+  return { lineage, revision: readWhole('revision', Number(revision), 1), documents };
+}
+
+function parseHead(line: string): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const head: unknown = JSON.parse(line);
+    return isMap(head) ? head : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,135 @@
+// Saves the sidecar's allowances and shares across restarts, so that it can use them if it starts without an owner.
+
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isMissing } from '../../../common/state-file/replace-file.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
+import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
+import type { SavedShare } from '../../../core/lease/sidecar/saved-share.ts';
+import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { makeFolderSync } from '../../../runtime/make-folder.ts';
+
+const FILE = 'control-parts.json';
+const FORMAT = 2;
+
+/** The file of saved shares. Only one process may use its folder. */
+export class SavedShareFile {
+  readonly #folder: string;
+  readonly #log: Log;
+  #shards = new Map<number, SavedShares>();
+
+  constructor(folder: string, log: Log) {
+    this.#folder = folder;
+    this.#log = log;
+  }
+
+  /** The state that was last saved, by shard. Empty if the file is missing or unusable. */
+  read(): ReadonlyMap<number, SavedShares> {
+    try {
+      this.#shards = readShards(JSON.parse(readFileSync(join(this.#folder, FILE), 'utf8')));
+    } catch (error) {
+      // Do not log the error: it may quote the file, which contains user names.
+      if (!isMissing(error))
+        this.#log.warn('kept shares and allowances cannot be used and are ignored', {
+          file: join(this.#folder, FILE),
+        });
+    }
+    return new Map(this.#shards);
+  }
+
+  /**
+   * Saves a shard's state synchronously. Only spending from a budget is flushed to disk: rates refill during a reboot.
+   */
+  write(shard: number, saved: SavedShares): void {
+    const flush = hasLessOfBudget(this.#shards.get(shard), saved);
+    this.#shards.set(shard, saved);
+    const path = join(this.#folder, FILE);
+    try {
+      makeFolderSync(this.#folder);
+      writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, shards: [...this.#shards] }), {
+        mode: 0o600,
+        flush,
+      });
+      renameSync(`${path}.new`, path);
+      if (flush) flushFolder(this.#folder);
+    } catch (error) {
+      this.#remove(path);
+      // Only a debug message: saving the policies in the same folder fails too, and logs a warning.
+      this.#log.debug('shares and allowances cannot be kept for the next start', { file: path, error });
+    }
+  }
+
+  /** Removes an outdated file, because other sidecars may have its units by now. */
+  #remove(path: string): void {
+    try {
+      rmSync(path, { force: true });
+    } catch {
+      // The caller logs the failed write.
+    }
+  }
+}
+
+function hasLessOfBudget(before: SavedShares | undefined, now: SavedShares): boolean {
+  const levels = new Map(now.shares.map(({ bucket, level }) => [bucket.join('\n'), level]));
+  return (before?.shares ?? []).some(
+    ({ bucket, level, periodEndMs }) => periodEndMs > 0 && (levels.get(bucket.join('\n')) ?? 0) < level,
+  );
+}
+
+function flushFolder(folder: string): void {
+  // Windows cannot open a folder.
+  if (process.platform === 'win32') return;
+  const descriptor = openSync(folder, 'r');
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Throws if the file does not match its format. */
+function readShards(file: unknown): Map<number, SavedShares> {
+  if (!isMap(file) || (file.format !== 1 && file.format !== FORMAT) || !Array.isArray(file.shards))
+    throw new Error('unknown format');
+  return new Map(
+    file.shards.map(([shard, saved]) => {
+      const { equalParts, shares } =
+        file.format === 1 ? { equalParts: [], shares: saved.map(fromFormat1) } : saved;
+      return [
+        Number(shard),
+        { equalParts: equalParts.filter(isEqualAllowance), shares: shares.filter(isShare) },
+      ];
+    }),
+  );
+}
+
+/** Format 1 stored only each bucket's allowance, to be used after 2 s. */
+function fromFormat1([name, part]: readonly [string, unknown]): unknown {
+  return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
+}
+
+function isEqualAllowance(saved: unknown): saved is SavedEqualAllowance {
+  return isMap(saved) && hasAllowance(saved) && typeof saved.rule === 'string';
+}
+
+function isShare(saved: unknown): saved is SavedShare {
+  if (!isMap(saved) || !hasAllowance(saved) || !isWhole(saved.level) || !isWhole(saved.periodEndMs))
+    return false;
+  return Array.isArray(saved.bucket) && saved.bucket.every((value) => typeof value === 'string');
+}
+
+function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {
+  return (
+    typeof part === 'number' &&
+    part >= 0 &&
+    part <= 1 &&
+    isWhole(goodMs) &&
+    isWhole(spent) &&
+    typeof isCalm === 'boolean'
+  );
+}
+
+function isWhole(value: unknown): boolean {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
+}

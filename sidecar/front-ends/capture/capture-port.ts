@@ -1,0 +1,168 @@
+// The port to which hooks and proxy variables lead an agent's connections. The first bytes of each say what it is:
+//
+// | first bytes                   | the connection                                                     |
+// | TLS                           | is opened, and its requests are captured                           |
+// | CONNECT to a captured host    | is accepted, and the next bytes decide again                       |
+// | a request for a captured host | is captured, also in the form for a proxy, and in HTTP/2           |
+// | anything else                 | was meant for a proxy, and goes to `Others` with its bytes unread |
+
+import { createServer, type Server, type Socket } from 'node:net';
+import type { TLSSocket, Server as TlsServer } from 'node:tls';
+import { listen } from '../../../runtime/listen.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
+import { parseRequestHead, type RequestHead } from '../../transport/http1/head.ts';
+import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-reads.ts';
+import { toEstablished } from '../forward-proxy/tunnel-head.ts';
+import type { CaptureCertificates } from './captured.ts';
+import type { CapturedHosts } from './captured-hosts.ts';
+import { type CapturedRequests, FOR_PROXY } from './captured-requests.ts';
+
+/** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
+export type Opening = {
+  readonly bytes: Buffer;
+  readonly request?: RequestHead | undefined;
+  readonly rest: Buffer;
+};
+
+/** Takes a paused connection that is not for a captured host. */
+export type Others = (socket: Socket, opening: Opening) => void;
+
+export type CapturePortOptions = {
+  readonly hosts: CapturedHosts;
+  readonly certificates: CaptureCertificates;
+  readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
+  readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
+  readonly others: Others;
+  /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
+  isOwnHost(authority: string): boolean;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+const TLS_HANDSHAKE = 0x16;
+const HTTP2_PREFACE = 'PRI * HTTP/2.0';
+
+/** Proxies take Kerberos tickets of up to 48 KiB in a header. */
+const MAX_OPENING_BYTES = 64 * 1_024;
+
+/** A client may connect long before it has anything to send. */
+const OPENING_MS = 65_000;
+
+const MAX_NAMED_HOSTS = 100;
+
+const REFUSED =
+  "a program does not trust Flyball's certificate for this host, so its call has failed: give it the base URL, or under capture all the CAs in $SSL_CERT_FILE (docs/capture.md)";
+
+export class CapturePort {
+  readonly #options: CapturePortOptions;
+  readonly #server: Server;
+  readonly #sockets = new Set<Socket>();
+  readonly #refusedAt = new Set<string>();
+  /** It has no port. Most runs never need it. */
+  #tls: TlsServer | undefined;
+
+  constructor(options: CapturePortOptions) {
+    this.#options = options;
+    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      this.#sockets.add(socket);
+      socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
+      this.#read(socket, Buffer.alloc(0));
+    });
+  }
+
+  /** Resolves to the port of 127.0.0.1; 0 picks a free one. */
+  listen(port: number): Promise<number> {
+    return listen(this.#server, '127.0.0.1', port);
+  }
+
+  /** Ends every connection. Call it after the HTTP port has drained its calls. */
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #read(socket: Socket, early: Buffer): void {
+    let bytes = early;
+    const giveUp = (): void => void socket.destroy();
+    const take = (more: Buffer): void => {
+      bytes = Buffer.concat([bytes, more]);
+      const opening = toOpening(bytes);
+      if (opening === undefined) return;
+      socket.pause().setTimeout(0).off('data', take).off('end', giveUp).off('timeout', giveUp);
+      this.#route(socket, opening);
+    };
+    socket.setTimeout(OPENING_MS).on('data', take).on('end', giveUp).on('timeout', giveUp).resume();
+    take(Buffer.alloc(0));
+  }
+
+  #route(socket: Socket, opening: Opening): void {
+    const { hosts, proxy, requests, others } = this.#options;
+    const { bytes, request, rest } = opening;
+    if (bytes[0] === TLS_HANDSHAKE) this.#open(socket, bytes);
+    else if (
+      request?.method === 'CONNECT' &&
+      (hosts.find('https', request.target) ?? hosts.find('http', request.target))
+    ) {
+      socket.write(toEstablished(NO_FIELDS), 'latin1');
+      this.#read(socket, rest);
+    } else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
+    else others(socket, hosts.hasPlainRemote ? closingAfterOne(opening) : opening);
+  }
+
+  #isCaptured({ bytes, request }: Opening): boolean {
+    if (bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) return true;
+    if (request === undefined) return false;
+    const { hosts, isOwnHost } = this.#options;
+    // No proxy takes a bare path. If its host is unknown, the client is told so.
+    if (request.target.startsWith('/')) return !isOwnHost(fieldValue(request.fields, 'host') ?? '');
+    return hosts.find('http', FOR_PROXY.exec(request.target)?.[1] ?? '') !== undefined;
+  }
+
+  #open(socket: Socket, hello: Buffer): void {
+    this.#tls ??= this.#createTlsServer();
+    socket.unshift(hello);
+    this.#tls.emit('connection', socket);
+  }
+
+  #createTlsServer(): TlsServer {
+    const { certificates, proxy, requests } = this.#options;
+    const { cert, key } = certificates;
+    // HTTP/1.1 is preferred: it costs less, and every WebSocket client speaks it.
+    const options = { cert, key, ALPNProtocols: ['http/1.1', 'h2'] };
+    // An `import` would read all root certificates into the heap.
+    return process
+      .getBuiltinModule('node:tls')
+      .createServer(options, (secure) =>
+        proxy.accept((onBytes) => secure.on('data', onBytes), requests.https),
+      )
+      .on('tlsClientError', (_, secure) => {
+        this.#warnOfRefusal(secure.servername);
+        secure.destroy();
+      });
+  }
+
+  #warnOfRefusal(name: TLSSocket['servername']): void {
+    if (!name || this.#refusedAt.has(name) || this.#refusedAt.size >= MAX_NAMED_HOSTS) return;
+    this.#refusedAt.add(name);
+    this.#options.log.warn(REFUSED, { address: name });
+  }
+}
+
+/** Keeps a connection to a proxy from carrying a further plain request, which might be for a captured host. */
+function closingAfterOne(opening: Opening): Opening {
+  const { bytes, request, rest } = opening;
+  if (request === undefined || request.upgrade !== undefined || !FOR_PROXY.test(request.target))
+    return opening;
+  const head = bytes.toString('latin1', 0, bytes.length - rest.length - 2);
+  const closing = `${head.replaceAll(/^(?:proxy-)?connection:.*\r\n/gim, '')}connection: close\r\n\r\n`;
+  return { ...opening, bytes: Buffer.concat([Buffer.from(closing, 'latin1'), rest]) };
+}
+
+/** Undefined while the bytes are the start of a request's head, or there are none. */
+function toOpening(bytes: Buffer): Opening | undefined {
+  const end = bytes.indexOf('\r\n\r\n') + 4;
+  const mayBeHead = /^[A-Z-]*(?: |$)/.test(bytes.toString('latin1', 0, 20));
+  if (!mayBeHead || (end < 4 && bytes.length > MAX_OPENING_BYTES)) return { bytes, rest: bytes };
+  if (end < 4) return undefined;
+  return { bytes, request: parseRequestHead(bytes.toString('latin1', 0, end)), rest: bytes.subarray(end) };
+}

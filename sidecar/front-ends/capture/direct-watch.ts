@@ -1,0 +1,116 @@
+// Notices on Linux when a descendant of this process is connected to a model host, and so has escaped the capture.
+
+import { readdir, readFile, readlink } from 'node:fs/promises';
+import { clientOfWord } from '../../../common/agent-env/clients.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { AddressMatcher, SYSTEM_NAMES } from '../../observe/bypass/address-matcher.ts';
+import { type Destination, toPodRoutes } from '../../observe/bypass/destinations.ts';
+import type { TcpEndpoint } from '../../observe/bypass/endpoint.ts';
+import { readSocketTable } from '../../observe/bypass/socket-table.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
+import type { HostSources } from '../forward-proxy/host-table.ts';
+
+/** A model's answer takes longer, and most clients keep their connection after it. */
+const PAUSE_MS = 250;
+
+/** With many processes or sockets, the pause is this many times as long as a scan took. */
+const PAUSE_FACTOR = 100;
+const LONGEST_PAUSE_MS = 10_000;
+
+export type DirectWatchOptions = {
+  readonly destinations: readonly Destination[];
+  /** The constant text of the warning. */
+  readonly warning: string;
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+/** The upstreams, and the model hosts that the environment points to: Ollama's port, and Bedrock in its region. */
+export function toWatched(
+  { upstreams, providers, options }: HostSources,
+  env: NodeJS.ProcessEnv,
+): readonly Destination[] {
+  const { destinations } = toPodRoutes([...upstreams.values()], providers, options.proxy);
+  const region = env.AWS_REGION || env.AWS_DEFAULT_REGION;
+  const at = (upstream: string, host: string, port: number): Destination => ({
+    upstream,
+    host,
+    port,
+    isAlone: false,
+    networks: [],
+  });
+  const optional = providers.flatMap(({ name, url, usedIfSet }) =>
+    usedIfSet && url ? at(name, hostOf(url), portOf(url)) : [],
+  );
+  const atAws = region ? [at('bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443)] : [];
+  // Of the providers at one host, the first is named.
+  const byHost = new Map([...optional, ...atAws].toReversed().map((each) => [each.host, each]));
+  return [...destinations, ...byHost.values()];
+}
+
+/** Warns once for each upstream. Returns a function that ends the watch. */
+export function watchDirectCalls({ destinations, warning, clock, log }: DirectWatchOptions): () => void {
+  // Most runs never need it, and it takes memory.
+  let matcher: AddressMatcher | undefined;
+  const ports = new Set(destinations.map(({ port }) => port));
+  const named = new Set<string>();
+  let timer: NodeJS.Timeout | undefined;
+  const warnOf = async (pid: string, remotes: readonly TcpEndpoint[]): Promise<void> => {
+    matcher ??= new AddressMatcher(destinations, SYSTEM_NAMES, clock);
+    for (const { upstream, address } of await matcher.judge(remotes)) {
+      const name = (await readFile(`/proc/${pid}/comm`, 'utf8')).trim();
+      if (timer === undefined || named.has(upstream) || clientOfWord(name)?.alsoConnectsTo === upstream)
+        continue;
+      named.add(upstream);
+      log.warn(warning, { name, upstream, address });
+    }
+  };
+  const scan = async (): Promise<void> => {
+    const startMs = clock.nowMs();
+    const connections = await findConnections(ports).catch(() => []);
+    const pauseMs = Math.max(PAUSE_MS, PAUSE_FACTOR * (clock.nowMs() - startMs));
+    // A process may end at any moment.
+    for (const [pid, remotes] of connections) await warnOf(pid, remotes).catch(() => undefined);
+    if (timer !== undefined) timer = setTimeout(scan, Math.min(pauseMs, LONGEST_PAUSE_MS)).unref();
+  };
+  timer = setTimeout(scan, PAUSE_MS).unref();
+  return () => {
+    clearTimeout(timer);
+    timer = undefined;
+  };
+}
+
+/** Each descendant that is connected to one of these ports, with where it is connected. */
+async function findConnections(
+  ports: ReadonlySet<number>,
+): Promise<readonly (readonly [string, TcpEndpoint[]])[]> {
+  const sockets = await readSocketTable('/proc/net', (state, _, port) => state === 'open' && ports.has(port));
+  const found: [string, TcpEndpoint[]][] = [];
+  for (const pid of sockets.length === 0 ? [] : await descendantsOf(String(process.pid))) {
+    const inodes = await socketsOf(pid);
+    const remotes = sockets.filter(({ inode }) => inodes.has(inode)).map(({ remote }) => remote);
+    if (remotes.length > 0) found.push([pid, remotes]);
+  }
+  return found;
+}
+
+async function descendantsOf(pid: string): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const thread of await readdir(`/proc/${pid}/task`).catch(() => [])) {
+    const children = await readFile(`/proc/${pid}/task/${thread}/children`, 'latin1').catch(() => '');
+    for (const child of children.match(/\d+/g) ?? []) found.push(child, ...(await descendantsOf(child)));
+  }
+  return found;
+}
+
+/** The inodes of a process's sockets. */
+async function socketsOf(pid: string): Promise<ReadonlySet<string>> {
+  const inodes = new Set<string>();
+  for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+    const [, inode] =
+      /^socket:\[(\d+)\]$/.exec(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')) ?? [];
+    if (inode !== undefined) inodes.add(inode);
+  }
+  return inodes;
+}

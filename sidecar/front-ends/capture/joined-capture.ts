@@ -1,0 +1,139 @@
+// Capture for `flyball run --join`. This process opens the connections, and passes each call on to the joined sidecar
+// as if it had come to a base URL.
+//
+// Invariant: a call is passed to the joined sidecar only if that forwards it to the URL that the client named.
+
+import { providerOf } from '../../../common/agent-env/base-urls.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { isLoopback } from '../../../runtime/loopback.ts';
+import { malformed } from '../../call/denials.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
+import { sendResponse, toWholeResponse } from '../../protocol/response/send-response.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import { HttpServer } from '../../transport/http1/http-server.ts';
+import type { Messages, RequestHandler } from '../../transport/http1/request-handler.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
+import { toUpstreamOptions } from '../../upstream/upstream-table.ts';
+import { hostOf } from '../forward-proxy/destination.ts';
+import { toRelayDenial } from '../http/denial-format.ts';
+import { isSigned } from '../http/signed-requests.ts';
+import type { CaptureWish } from './captured.ts';
+import type { CapturedCalls, CapturedRequests } from './captured-requests.ts';
+import { type CaptureContext, openCapture } from './open-capture.ts';
+import { toOwnProxy } from './other-hosts.ts';
+import { passOn, passToSidecar } from './passed-request.ts';
+
+type JoinedSidecarAddress = {
+  /** The command's FLYBALL_URL. */
+  readonly url: URL;
+  /** Where the sidecar forwards calls, by the name of the upstream. */
+  readonly upstreams: Readonly<Record<string, string>>;
+  /** Whether it runs on this machine. */
+  readonly isLocal: boolean;
+};
+
+type JoinedContext = Pick<CaptureContext, 'clock' | 'log'> & { readonly settings: SidecarSettings };
+
+/** The joined sidecar has stricter ones. */
+const BOUNDS = { maxHeadBytes: 64 * 1_024, headMs: 60_000, requestMs: 3_600_000, idleMs: 65_000 };
+
+const MAX_NAMED_HOSTS = 100;
+
+const NOT_SERVED =
+  'calls to this host are not governed, because the joined sidecar has no upstream there: give flyball serve --upstream NAME=API+URL';
+const SIGNED =
+  "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/bedrock.md";
+
+/** Like `openCapture`. Throws a Problem (INVALID) if the URL of the user's proxy cannot be read. */
+export async function openJoinedCapture(
+  wish: CaptureWish,
+  joined: JoinedSidecarAddress,
+  { settings, clock, log }: JoinedContext,
+): ReturnType<typeof openCapture> {
+  const options = toUpstreamOptions(settings, log);
+  const calls = new JoinedCalls(joined, options, settings.userTokenHeader, log);
+  const server = new HttpServer(calls.toHandler(undefined), BOUNDS);
+  const captured = await openCapture(wish, {
+    table: { upstreams: calls.upstreams, providers: PROVIDERS, options },
+    proxy: { accept: (open, requests) => server.accept(open, calls.toHandler(requests)) },
+    ownProxy: settings.forwardProxy ? { url: joined.url, take: toOwnProxy(joined.url) } : undefined,
+    clock,
+    log,
+  });
+  return { ...captured, close: () => captured.close().finally(() => calls.close()) };
+}
+
+class JoinedCalls implements CapturedCalls {
+  /** Those of the joined sidecar. They stand for their URLs, and are never called. */
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly context: CapturedCalls['context'];
+  readonly #sidecar: Upstream;
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #named = new Set<string>();
+
+  constructor(
+    joined: JoinedSidecarAddress,
+    options: UpstreamOptions,
+    header: string,
+    log: Pick<Log, 'warn'>,
+  ) {
+    this.#sidecar = createUpstream('sidecar', joined.url, OTHER_SERVICE, { ...options, proxy: undefined });
+    const { dispatcher } = this.#sidecar;
+    const reached = Object.entries(joined.upstreams).flatMap(([name, text]) => {
+      const url = URL.parse(text);
+      const service = providerOf(PROVIDERS, name) ?? OTHER_SERVICE;
+      return url !== null && (joined.isLocal || !isLoopback(hostOf(url)))
+        ? [[name, createUpstream(name, url, service, { ...options, dispatcher })] as const]
+        : [];
+    });
+    this.upstreams = new Map(reached);
+    this.context = { callers: { userTokens: { header } } };
+    this.#log = log;
+  }
+
+  toHandler(requests: Pick<CapturedRequests, 'serve'> | undefined): RequestHandler {
+    return {
+      onRequest: (messages) => requests?.serve(messages, this),
+      onFault: (_, request) =>
+        toWholeResponse(this.#render(malformed('The request cannot be read.'), request)),
+      onHttp2: async (socket, handover) =>
+        new (await import('../../transport/http2/http2-connection.ts')).Http2Connection(socket, handover),
+    };
+  }
+
+  serve(messages: Messages, { path }: UpstreamTarget, upstream: Upstream): void {
+    const { name, origin, service, paths } = upstream;
+    const there = this.upstreams.get(name);
+    const isServed = there?.origin === origin && there.paths.root === paths.root;
+    const hasSignature = isSigned(messages.request, service);
+    if (!isServed || hasSignature) {
+      this.#warn(hasSignature ? SIGNED : NOT_SERVED, upstream);
+      passOn(messages, upstream, this);
+      return;
+    }
+    const query = messages.request.target.replace(/^[^?]*/, '');
+    const below = service === OTHER_SERVICE ? `/upstream/${name}${path}` : `/${name}${path}`;
+    passToSidecar(messages, this.#sidecar, this.#sidecar.paths.base + below + query, this);
+  }
+
+  deny({ request, response }: Messages, denial: Denial): void {
+    sendResponse(response, this.#render(denial, request));
+  }
+
+  close(): Promise<void> {
+    return this.#sidecar.dispatcher.destroy();
+  }
+
+  #render(denial: Denial, request: Messages['request'] | undefined): HttpResponse {
+    return toRelayDenial(this.upstreams, request?.method ?? '', request?.target ?? '', denial);
+  }
+
+  #warn(warning: string, { name, origin }: Upstream): void {
+    if (this.#named.has(origin) || this.#named.size >= MAX_NAMED_HOSTS) return;
+    this.#named.add(origin);
+    this.#log.warn(warning, { upstream: name, address: origin });
+  }
+}

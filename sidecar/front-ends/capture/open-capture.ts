@@ -1,0 +1,80 @@
+// Starts to capture the calls that ignore the base URLs (docs/capture.md).
+
+import { providerOf } from '../../../common/agent-env/base-urls.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { toProxyUrl } from '../../upstream/proxy-dispatcher.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
+import type { HostSources } from '../forward-proxy/host-table.ts';
+import { findAllProxy } from '../forward-proxy/next-hop.ts';
+import { CapturePort, type CapturePortOptions, type Others } from './capture-port.ts';
+import type { Captured, CaptureWish } from './captured.ts';
+import { CapturedHosts } from './captured-hosts.ts';
+import { CapturedRequests } from './captured-requests.ts';
+import { toWatched, watchDirectCalls } from './direct-watch.ts';
+import { toOwnProxy, toTunnels } from './other-hosts.ts';
+
+export type CaptureContext = {
+  readonly table: HostSources;
+  readonly proxy: CapturePortOptions['proxy'];
+  /** The sidecar, if it is the agent's proxy, and how it gets the connections to other hosts. */
+  readonly ownProxy: { readonly url: URL; readonly take: Others } | undefined;
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+const DIRECT = {
+  hooks:
+    'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL, or give --capture all',
+  all: 'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL',
+} as const;
+
+/** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
+export async function openCapture(
+  { mode, certify }: CaptureWish,
+  { table, proxy, ownProxy, clock, log }: CaptureContext,
+  portInPod?: number,
+): Promise<Captured & { close(): Promise<void> }> {
+  const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
+  const hosts = new CapturedHosts({ ...table, options });
+  const certificates = await certify(hosts.names);
+  const hop = ownProxy?.url ?? toPlainHop(options.proxy);
+  const server = new CapturePort({
+    hosts,
+    certificates,
+    proxy,
+    requests: {
+      http: new CapturedRequests('http', hosts, table.providers),
+      https: new CapturedRequests('https', hosts, table.providers),
+    },
+    others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
+    isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),
+    log,
+  });
+  const port = await server.listen(portInPod ?? 0);
+  // A pod has a watch of its own: sidecar/observe/bypass/.
+  const endWatch =
+    process.platform === 'linux' && portInPod === undefined
+      ? watchDirectCalls({ destinations: toWatched(table, process.env), warning: DIRECT[mode], clock, log })
+      : undefined;
+  return {
+    mode,
+    port,
+    ca: certificates.ca,
+    names: hosts.names,
+    addresses: [...hosts.addresses, ...(hop === undefined ? [] : [`${hostOf(hop)}:${portOf(hop)}`])],
+    isGeminiUsual:
+      table.upstreams.get('gemini')?.origin === providerOf(table.providers, 'gemini')?.url?.origin,
+    close: () => {
+      endWatch?.();
+      server.close();
+      return hosts.close();
+    },
+  };
+}
+
+/** The proxy that the agent uses for TLS, if the sidecar can read a CONNECT to it. */
+function toPlainHop(proxy: HostSources['options']['proxy']): URL | undefined {
+  const url = URL.parse(toProxyUrl(proxy?.httpsProxy || proxy?.httpProxy || ''));
+  return url?.protocol === 'http:' ? url : undefined;
+}

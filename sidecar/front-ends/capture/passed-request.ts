@@ -1,0 +1,99 @@
+// Passes a request on, and its response back. Nothing is decided, counted or read.
+
+import { pipeline } from 'node:stream';
+import { ROLES } from '../../identity/header-roles.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import type { OutgoingRequest, ResponseHandler } from '../../transport/http1/dispatcher.ts';
+import { type Fields, fieldValue, withoutFields } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { upstreamFailed } from '../../upstream/upstream-error.ts';
+import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
+import type { ForwardPort } from '../http/forward-front-end.ts';
+import { readAnswerHeaders, readRequestHeaders } from '../http/header-pass.ts';
+
+/** Who answers if the next hop cannot be reached, and knows the header that must not leave. */
+export type PassingPort = Pick<ForwardPort, 'deny'> & {
+  readonly context: { readonly callers: { readonly userTokens: { readonly header: string } } };
+};
+
+type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields: Fields): Fields };
+
+const OF_ONE_HOP = [...ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
+
+/** A sidecar takes a request with these for one of a web page, which cannot reach the capture port. */
+const OF_PAGES = ['origin', 'sec-fetch-site'];
+
+/** To the host that the request named, without Flyball's own headers. */
+export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
+  const { target, fields } = messages.request;
+  const { forwarded } = readRequestHeaders(fields, ROLES, port.context.callers.userTokens.header);
+  const readAnswer = (answered: Fields): Fields => readAnswerHeaders(answered).forwarded;
+  pass(messages, host, { target, fields: forwarded, readAnswer }, port);
+}
+
+/** To another sidecar, with Flyball's own headers. */
+export function passToSidecar(
+  messages: Messages,
+  sidecar: Upstream,
+  target: string,
+  port: PassingPort,
+): void {
+  const readAnswer = (fields: Fields): Fields => withoutFields(fields, OF_ONE_HOP);
+  pass(
+    messages,
+    sidecar,
+    { target, fields: withoutFields(messages.request.fields, [...OF_ONE_HOP, ...OF_PAGES]), readAnswer },
+    port,
+  );
+}
+
+/** Also passes a WebSocket on. If the next hop cannot be reached, the client gets the same answer as for a call. */
+function pass(
+  messages: Messages,
+  { dispatcher, timeouts }: Upstream,
+  passage: Passage,
+  port: PassingPort,
+): void {
+  const { request, body, response, switchProtocols } = messages;
+  const isSocket = switchProtocols !== undefined && request.upgrade?.toLowerCase() === 'websocket';
+  const outgoing: OutgoingRequest = {
+    method: request.method,
+    target: passage.target,
+    fields: passage.fields,
+    body: request.framing === 0 ? NO_BYTES : body,
+    headMs: timeouts.headersMs ?? DEFAULT_IDLE_TIMEOUT_MS,
+    idleTimeoutMs: timeouts.bodyMs ?? DEFAULT_IDLE_TIMEOUT_MS,
+    ...(isSocket && { upgrade: 'websocket' }),
+  };
+  let wasSent = false;
+  const handler: ResponseHandler = {
+    onSent: () => {
+      wasSent = true;
+    },
+    onHead: ({ status, fields }) => {
+      if (status < 200) return;
+      const [forwarded, contentLength] = [passage.readAnswer(fields), fieldValue(fields, 'content-length')];
+      response.begin(
+        status,
+        contentLength === undefined ? forwarded : [...forwarded, 'content-length', contentLength],
+      );
+      response.flushHead();
+    },
+    onData: (data) => {
+      response.write(data);
+      if (response.isBehind) transfer.pause();
+    },
+    onEnd: (data, trailers) => response.end(data, trailers),
+    onError: (error) =>
+      response.hasBegun ? response.destroy() : port.deny(messages, upstreamFailed(error, wasSent)),
+    onSwitched: ({ fields, stream }) => {
+      const near = switchProtocols?.(fields);
+      if (near === undefined) stream.destroy();
+      else pipeline(near, stream, near, () => undefined);
+    },
+  };
+  const transfer = dispatcher.dispatch(outgoing, handler);
+  response.on('drain', () => transfer.resume());
+  response.on('close', () => transfer.abort());
+}

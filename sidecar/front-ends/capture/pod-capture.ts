@@ -1,0 +1,152 @@
+// Captures the calls of a pod (docs/capture.md#in-a-pod). Its agents keep running when the sidecar restarts, and hold the
+// port and the CA in memory. So the port is fixed, and the certificates are saved where only the sidecar can read them.
+
+import { X509Certificate } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod/mini';
+import {
+  POD_HOOK_FOLDER,
+  ROOT_VARIABLES,
+  type TrustVariable,
+  tunnelVariables,
+} from '../../../common/agent-env/capture-variables.ts';
+import { CAPTURE_PORT } from '../../../common/agent-env/ports.ts';
+import { isMissing, replaceFile } from '../../../common/state-file/replace-file.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { PodCas } from '../../upstream/pod-cas.ts';
+import type { CaptureCertificates, Captured } from './captured.ts';
+import { createCertificates } from './certificates.ts';
+import { writeHookFolder } from './hook-folder.ts';
+import { type CaptureContext, openCapture } from './open-capture.ts';
+
+export type PodCapture = {
+  readonly mode: Captured['mode'];
+  readonly stateFolder: string;
+  /** By default the port and the folder that injection gives to agents. */
+  readonly port?: number;
+  readonly hookFolder?: string;
+};
+
+const FILE = 'capture-certificates.json';
+
+const SAVED_CERTIFICATES = z.object({
+  format: z.literal(1),
+  names: z.array(z.string()),
+  ca: z.string(),
+  cert: z.string(),
+  key: z.string(),
+});
+
+type SavedCertificates = z.infer<typeof SAVED_CERTIFICATES>;
+
+/** Certificates with less time left are replaced at a start. */
+const LEAST_VALID_MS = 30 * 86_400_000;
+
+/** How often the pod's CAs are checked for a change. */
+const CHECK_MS = 1_000;
+
+/** Resolves once agents may start. Rejects if they could not be captured, with a Problem or the system's error. */
+export async function openPodCapture(
+  { mode, stateFolder, port = CAPTURE_PORT, hookFolder = POD_HOOK_FOLDER }: PodCapture,
+  context: CaptureContext,
+): ReturnType<typeof openCapture> {
+  const { table, clock, log } = context;
+  // A container that was copied from an injected pod has this proxy. Each tunnel would come back for ever.
+  if (table.options.proxy?.httpsProxy === tunnelVariables(port).HTTPS_PROXY)
+    throw new Problem('INVALID', 'HTTPS_PROXY of a container names this sidecar: remove it from the pod');
+  const file = join(stateFolder, FILE);
+  const saved = await readSaved(file, clock.wallMs(), log);
+  const certify = async (names: readonly string[]): Promise<CaptureCertificates> => {
+    if (saved !== undefined) return saved;
+    const made = createCertificates(names, clock.wallMs());
+    await replaceFile(file, JSON.stringify({ format: 1, names, ...made }));
+    return made;
+  };
+  const opened = await openCapture({ mode, certify }, context, port);
+  const captured = saved === undefined ? opened : withNames(opened, saved.names, log);
+  try {
+    const stop = keepHookFolder(hookFolder, captured, mode === 'all' ? table.options.podCas : undefined, log);
+    return { ...captured, close: () => opened.close().finally(stop) };
+  } catch (error) {
+    await opened.close();
+    throw new Problem(
+      'UNAVAILABLE',
+      `the hooks cannot be written to ${hookFolder}: is the node's disk full?`,
+      error,
+    );
+  }
+}
+
+/** Writes the folder now, and whenever `podCas` change, until the result is called. Only the first write throws. */
+function keepHookFolder(
+  folder: string,
+  captured: Captured,
+  podCas: PodCas | undefined,
+  log: Pick<Log, 'warn'>,
+): () => void {
+  let written = podCas?.certificates;
+  const write = (): void => writeHookFolder(folder, captured, toTrusted(captured.mode, written));
+  write();
+  const follow = (): void => {
+    const now = podCas?.certificates;
+    if (now === written) return;
+    written = now;
+    try {
+      write();
+    } catch (error) {
+      log.warn('the changed CA certificates cannot be passed on to the agent', { error });
+    }
+  };
+  const timer = podCas && setInterval(follow, CHECK_MS).unref();
+  return () => clearInterval(timer);
+}
+
+/** Undefined if new certificates must be made. */
+async function readSaved(
+  file: string,
+  wallMs: number,
+  log: Pick<Log, 'warn'>,
+): Promise<SavedCertificates | undefined> {
+  try {
+    const saved = SAVED_CERTIFICATES.parse(JSON.parse(await readFile(file, 'utf8')));
+    if (new X509Certificate(saved.cert).validToDate.getTime() - wallMs > LEAST_VALID_MS) return saved;
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+  }
+  // The error may quote the key.
+  log.warn(
+    'the saved certificates for capture are damaged or near their end, and running agents do not trust the new ones: replace the pod',
+    { file },
+  );
+  return undefined;
+}
+
+/**
+ * Leaves out the hosts that the certificate lacks, such as those that an upgraded sidecar knows. A certificate for them
+ * would need a new CA, and that would fail every captured call of the running agents.
+ */
+function withNames(captured: Captured, certified: readonly string[], log: Pick<Log, 'warn'>): Captured {
+  const lacking = captured.names.filter((name) => !certified.includes(name));
+  if (lacking.length > 0)
+    log.warn('these hosts are not captured until the pod is replaced', { address: lacking.join() });
+  return {
+    ...captured,
+    names: captured.names.filter((name) => !lacking.includes(name)),
+    addresses: captured.addresses.filter((address) => !lacking.includes(address.replace(/:\d+$/, ''))),
+  };
+}
+
+/** The sidecar cannot read the roots of an agent's image. So agents trust what it trusts itself. */
+function toTrusted(
+  mode: Captured['mode'],
+  cas: readonly string[] = [],
+): ReadonlyMap<TrustVariable, readonly string[]> {
+  if (mode === 'hooks') return new Map();
+  const roots = [...process.getBuiltinModule('node:tls').rootCertificates, ...cas];
+  return new Map<TrustVariable, readonly string[]>([
+    ...ROOT_VARIABLES.map((name) => [name, roots] as const),
+    ['NODE_EXTRA_CA_CERTS', cas],
+  ]);
+}

@@ -1,0 +1,42 @@
+// The addresses to which the forward proxy never connects: this machine, with the sidecar's own routes, and the
+// metadata services of clouds, which hand out credentials.
+
+import { lookup } from 'node:dns';
+import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { UnsentError } from '../../upstream/upstream-error.ts';
+
+/** An IPv4 network also covers its addresses in IPv6 form, such as ::ffff:127.0.0.1. */
+const CLOSED = new BlockList();
+CLOSED.addSubnet('0.0.0.0', 8);
+CLOSED.addSubnet('127.0.0.0', 8);
+CLOSED.addSubnet('169.254.0.0', 16);
+CLOSED.addSubnet('::', 127, 'ipv6');
+CLOSED.addSubnet('fe80::', 10, 'ipv6');
+// Metadata services outside the link-local networks: Alibaba Cloud, AWS and Google Cloud.
+CLOSED.addAddress('100.100.100.200');
+CLOSED.addSubnet('fd00:ec2::', 32, 'ipv6');
+CLOSED.addAddress('fd20:ce::254', 'ipv6');
+
+/** The sentence for a caller. */
+export const CLOSED_HOST =
+  'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or name it with --upstream.';
+
+/** Whether a `ProxyDestination.host` is closed, as far as that is known without DNS. */
+export function isClosedHost(host: string): boolean {
+  const version = isIP(host);
+  if (version === 0) return host === 'localhost' || host.endsWith('.localhost');
+  return CLOSED.check(host, version === 4 ? 'ipv4' : 'ipv6');
+}
+
+/**
+ * A `lookup` for sockets that fails if a name has a closed address. The socket connects to the addresses that were
+ * checked, so a name cannot change in between.
+ */
+export function createGuardedLookup(resolve: LookupFunction = lookup): LookupFunction {
+  return (name, options, done) =>
+    resolve(name, options, (error, found, family) => {
+      const addresses = typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address);
+      if (addresses.some(isClosedHost)) done(new UnsentError(CLOSED_HOST), []);
+      else done(error, found, family);
+    });
+}

@@ -1,0 +1,181 @@
+// The forward proxy (docs/forward-proxy.md): the requests on the HTTP port that name another host. Plain HTTP becomes
+// an ordinary exchange with that host as its upstream. All else is a tunnel.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import { isLoopback } from '../../../runtime/loopback.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { identityInvalid, malformed } from '../../call/denials.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { routeOf } from '../../protocol/route.ts';
+import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import { toProxyUrl } from '../../upstream/proxy-dispatcher.ts';
+import { parseTarget, type UpstreamTarget } from '../../upstream/target.ts';
+import type { ForwardFrontEnd, ForwardPort } from '../http/forward-front-end.ts';
+import { upgradeNotForwarded } from '../http/http-denials.ts';
+import {
+  hostOf,
+  type ProxyCaller,
+  type ProxyDestination,
+  parseAbsoluteTarget,
+  parseCaller,
+  parseTunnelTarget,
+  portOf,
+} from './destination.ts';
+import { type HostSources, HostTable, type ProxiedHost } from './host-table.ts';
+import { findAllProxy } from './next-hop.ts';
+import { Tunnel } from './tunnel.ts';
+import { beginsRequest, toEstablished } from './tunnel-head.ts';
+
+const BAD_CALLER = identityInvalid(
+  'The user and password of the proxy URL must be an agent name and a run id: write http://AGENT:RUN@HOST:PORT.',
+);
+const BAD_TUNNEL = malformed('CONNECT must name HOST:PORT, have no body, and not be sent inside a tunnel.');
+const BAD_URL = malformed('The target must be a URL of http or https, without a user or a fragment.');
+
+/** How long a client may take to start its request in a tunnel that is expected to carry plain HTTP. */
+const FIRST_BYTES_MS = 5_000;
+
+/** Who asks for which host. */
+type Asked = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
+
+export class ForwardProxy implements ForwardFrontEnd {
+  readonly #sources: HostSources;
+  readonly #hosts: HostTable;
+  /** The connections that carry plain HTTP inside a CONNECT, as `fetch` of Node 22 and 24 sends it. */
+  readonly #tunnelled = new WeakMap<Messages['connection'], Asked>();
+
+  constructor(sources: HostSources) {
+    const { options } = sources;
+    this.#sources = {
+      ...sources,
+      options: { ...options, proxy: options.proxy ?? findAllProxy(process.env) },
+    };
+    this.#hosts = new HostTable(this.#sources);
+  }
+
+  /** Throws a Problem (INVALID) if the next hop is the port of this sidecar: each request would come back for ever. */
+  checkNextHop(ownPort: number): void {
+    const { httpProxy = '', httpsProxy = '' } = this.#sources.options.proxy ?? {};
+    const hops = [httpProxy, httpsProxy].filter(Boolean).map((text) => new URL(toProxyUrl(text)));
+    if (hops.some((hop) => isLoopback(hostOf(hop)) && portOf(hop) === ownPort))
+      throw new Problem(
+        'INVALID',
+        'HTTP_PROXY or HTTPS_PROXY names this sidecar: set them only for its agents',
+      );
+  }
+
+  serve(messages: Messages, port: ForwardPort): boolean {
+    const { method, target, fields } = messages.request;
+    const outer = this.#tunnelled.get(messages.connection);
+    if (outer === undefined && method !== 'CONNECT' && target.startsWith('/')) return false;
+    const caller = outer?.caller ?? parseCaller(fieldValue(fields, 'proxy-authorization'));
+    const problem = caller?.agent && port.roster.problemOf(caller.agent);
+    if (caller === undefined || problem) {
+      port.deny(messages, problem ? identityInvalid(problem) : BAD_CALLER);
+      return true;
+    }
+    if (caller.agent !== undefined) port.roster.take(caller.agent);
+    if (method === 'CONNECT') this.#connect(messages, port, caller);
+    else this.#request(messages, port, caller, (outer?.destination.url.origin ?? '') + target);
+    return true;
+  }
+
+  close(): Promise<void> {
+    return this.#hosts.close();
+  }
+
+  #connect(messages: Messages, port: ForwardPort, caller: ProxyCaller): void {
+    const { request, response, connection, handOver } = messages;
+    const destination = parseTunnelTarget(request.target);
+    if (destination === undefined || handOver === undefined || this.#tunnelled.has(connection)) {
+      response.keepsAlive = false;
+      port.deny(messages, BAD_TUNNEL, caller.agent);
+      return;
+    }
+    const host = this.#hosts.hostOf(destination);
+    const isHttp = (first: Buffer): boolean => {
+      const isRequest = beginsRequest(first);
+      host.isPlain = isRequest && destination.port !== 443;
+      if (isRequest) this.#tunnelled.set(connection, { destination, caller });
+      return isRequest;
+    };
+    if (!host.isPlain) {
+      port.start(new Tunnel(port.context, { messages, handOver, host, caller, isHttp }));
+      return;
+    }
+    // Nothing is decided yet, because clients show the denial of a request, but not that of a CONNECT.
+    const timer = setTimeout(() => giveUp(), FIRST_BYTES_MS);
+    const giveUp = (): boolean => {
+      host.isPlain = false;
+      response.destroy();
+      return false;
+    };
+    response.on('close', () => clearTimeout(timer));
+    handOver((first) => isHttp(first) || giveUp()).write(toEstablished(NO_FIELDS), 'latin1');
+  }
+
+  #request(messages: Messages, port: ForwardPort, caller: ProxyCaller, url: string): void {
+    const { request, handOver } = messages;
+    const parsed = parseAbsoluteTarget(url);
+    if (parsed === undefined) {
+      port.deny(messages, BAD_URL, caller.agent);
+      return;
+    }
+    const { destination, pathAndQuery } = parsed;
+    const upgrade = request.upgrade?.toLowerCase() ?? 'h2c';
+    const isSocket =
+      upgrade === 'websocket' && request.method === 'GET' && destination.url.protocol === 'http:';
+    if (upgrade === 'h2c') this.#exchange(messages, port, { destination, caller }, pathAndQuery);
+    else if (isSocket && handOver !== undefined) {
+      const host = this.#hosts.hostOf(destination);
+      const ambiguity = ambiguityOf(host, port, pathAndQuery.split('?', 1)[0] ?? '');
+      const socket = { messages, handOver, host, caller, pathAndQuery, isHttp: () => false };
+      if (ambiguity === undefined) port.start(new Tunnel(port.context, socket));
+      else port.deny(messages, ambiguity, caller.agent);
+    } else port.deny(messages, upgradeNotForwarded(request.upgrade), caller.agent);
+  }
+
+  #exchange(
+    messages: Messages,
+    port: ForwardPort,
+    { destination, caller }: Asked,
+    pathAndQuery: string,
+  ): void {
+    const [whole = ''] = pathAndQuery.split('?', 1);
+    const host = this.#hosts.hostOf(destination);
+    const named = host.findNamed(whole);
+    if (named === undefined && host.denial !== undefined) {
+      port.deny(messages, host.denial, caller.agent);
+      return;
+    }
+    const upstream = named?.upstream ?? host.upstream;
+    const path = (named?.rest ?? whole) || '/';
+    const ambiguity = ambiguityOf(host, port, path);
+    if (ambiguity !== undefined) {
+      port.deny(messages, ambiguity, caller.agent);
+      return;
+    }
+    const { agent, run } = caller;
+    const target: UpstreamTarget = {
+      kind: 'upstream',
+      agent,
+      run,
+      path,
+      below: 'origin',
+      pathAndQuery,
+      isAbsolute: true,
+      upstream: named?.name ?? host.name,
+      address: upstream.name,
+    };
+    port.serve(messages, target, upstream);
+  }
+}
+
+/** Public URLs have all sorts of paths. An ambiguous one is denied only if the tool or the upstream depends on it. */
+function ambiguityOf(host: ProxiedHost, { context }: ForwardPort, path: string): Denial | undefined {
+  if (!host.hasNamed && !context.governor.active.enforcesTools) return undefined;
+  const target = parseTarget([], 'GET', `/upstream/host${path}`);
+  const checked = target.kind === 'invalid' ? target : routeOf(OTHER_SERVICE, 'GET', path);
+  return checked.kind === 'invalid' ? malformed(checked.problem) : undefined;
+}

@@ -1,0 +1,165 @@
+// The hosts that the forward proxy has been asked for. Each counts as an upstream with the host's name, unless it is
+// one that the user has named.
+
+import type { Socket } from 'node:net';
+import { providerOf } from '../../../common/agent-env/base-urls.ts';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { denial } from '../../call/denials.ts';
+import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
+import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
+import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
+import { unknownRoute } from '../http/http-denials.ts';
+import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
+import { hostOf, type ProxyDestination, portOf } from './destination.ts';
+import { dial, nextHopOf } from './next-hop.ts';
+
+/** The most hosts that are remembered. The least recently used is dropped, and its connections close when idle. */
+const MAX_HOSTS = 256;
+
+const LOOKUP = createGuardedLookup();
+
+const PROVIDER_HOST = denial(
+  'FORBIDDEN',
+  'ROUTE_NOT_METERED',
+  'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball sets (give --upstream NAME=API+URL if it has set none), or add the host to NO_PROXY.',
+);
+
+/** One scheme, host and port. */
+export class ProxiedHost {
+  /** The upstream of its calls. */
+  readonly name: string;
+  /** Why nothing is forwarded to it, except below the URL of a named upstream. */
+  readonly denial: Denial | undefined;
+  /** Set if it serves models: why limits on tokens and dollars deny its calls, and the fix. */
+  readonly whyUnmetered: string | undefined;
+  /** Tunnels to it are expected to carry plain HTTP. */
+  isPlain: boolean;
+  readonly #destination: ProxyDestination;
+  readonly #options: UpstreamOptions;
+  readonly #providers: readonly Provider[];
+  /** The named upstreams at this host and port by address, the longest path first. */
+  readonly #named: readonly (readonly [string, Upstream])[];
+  #upstream: Upstream | undefined;
+
+  constructor(destination: ProxyDestination, { upstreams, providers, options }: HostSources) {
+    const { host, port } = destination;
+    this.#destination = destination;
+    this.#providers = providers;
+    this.#named = [...upstreams]
+      .filter(([, { origin }]) => hostOf(new URL(origin)) === host && portOf(new URL(origin)) === port)
+      .sort(([, a], [, b]) => b.paths.base.length - a.paths.base.length);
+    const named = this.#named.map(([, upstream]) => upstream);
+    const isProvider =
+      named.some(({ service }) => service !== OTHER_SERVICE) ||
+      (!isClosedHost(host) && providers.some((provider) => isHostOf(provider, host)));
+    this.name = named.at(-1)?.name ?? host;
+    if (isProvider) this.denial = PROVIDER_HOST;
+    else if (named.length === 0 && isClosedHost(host)) this.denial = unknownRoute(CLOSED_HOST);
+    this.whyUnmetered = named.length === 0 ? describeModelHost(providers, host) : undefined;
+    this.isPlain = port === 80 || named.some(({ origin }) => origin.startsWith('http:'));
+    this.#options = named.length === 0 ? { ...options, lookup: LOOKUP } : options;
+  }
+
+  /** The host with its port, unless that is the usual one. */
+  get authority(): string {
+    return this.#destination.url.host;
+  }
+
+  /** How long a tunnel may be idle. */
+  get idleMs(): number {
+    return this.#options.timeouts.bodyMs ?? DEFAULT_IDLE_TIMEOUT_MS;
+  }
+
+  get hasNamed(): boolean {
+    return this.#named.length > 0;
+  }
+
+  /** The named upstream whose URL has this path below it, and the rest of the path. */
+  findNamed(path: string): { name: string; upstream: Upstream; rest: string } | undefined {
+    for (const [address, upstream] of this.#named) {
+      const { base } = upstream.paths;
+      const isBelow = upstream.origin === this.#destination.url.origin && `${path}/`.startsWith(`${base}/`);
+      if (isBelow)
+        return {
+          name: providerOf(this.#providers, address)?.name ?? address,
+          upstream,
+          rest: path.slice(base.length),
+        };
+    }
+    return undefined;
+  }
+
+  /** The whole host as a tool server. */
+  get upstream(): Upstream {
+    if (this.#upstream !== undefined) return this.#upstream;
+    const { url } = this.#destination;
+    const { proxy } = this.#options;
+    const hasHop = this.#nextHop(url.protocol === 'http:') !== undefined;
+    const upstream = createUpstream(this.name, url, OTHER_SERVICE, {
+      ...this.#options,
+      // If undici read NO_PROXY in its own way, it might connect directly, without the guard.
+      proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
+    });
+    // The client chose this name. If "mcp" in it made messages free, they would reach a host that a policy denies.
+    this.#upstream = { ...upstream, description: '', whyUnmetered: this.whyUnmetered };
+    return this.#upstream;
+  }
+
+  /** See `dial`. */
+  dial(signal: AbortSignal): Promise<Socket> {
+    return dial(this.#destination, this.#options, this.#nextHop(false), signal);
+  }
+
+  async close(): Promise<void> {
+    await this.#upstream?.dispatcher.destroy();
+  }
+
+  #nextHop(isPlain: boolean): URL | undefined {
+    return nextHopOf(this.#options.proxy, this.#destination, isPlain);
+  }
+}
+
+/** A provider with `regions` puts the region before or after the first label of its usual host. */
+function isHostOf({ url, regionalHosts, regions }: Provider, host: string): boolean {
+  const usual = url === undefined ? '' : hostOf(url);
+  if (host === usual || regionalHosts?.test(host)) return true;
+  const [label = '', ...domain] = usual.split('.');
+  return regions !== undefined && host.endsWith(`.${domain.join('.')}`) && host.split(/[.-]/).includes(label);
+}
+
+/** Undefined unless the host is among the other hosts of a provider. */
+function describeModelHost(providers: readonly Provider[], host: string): string | undefined {
+  const { name, otherHosts } = providers.find((each) => each.otherHosts?.pattern.test(host)) ?? {};
+  if (otherHosts === undefined) return undefined;
+  const upstream = `${name}=${name}+https://${host}${otherHosts.path}`;
+  // A denial cuts long texts, so the flag comes early.
+  return `Meter this model host with --upstream ${upstream}, or flyball.dev/upstreams. That moves all ${name} calls here.`;
+}
+
+/** What is known about hosts in advance, and how to reach them. */
+export type HostSources = {
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly providers: readonly Provider[];
+  readonly options: UpstreamOptions;
+};
+
+export class HostTable {
+  readonly #sources: HostSources;
+  readonly #hosts = new BoundedMap<ProxiedHost>(MAX_HOSTS);
+
+  constructor(sources: HostSources) {
+    this.#sources = sources;
+  }
+
+  hostOf(destination: ProxyDestination): ProxiedHost {
+    const { origin } = destination.url;
+    const host = this.#hosts.get(origin) ?? new ProxiedHost(destination, this.#sources);
+    this.#hosts.setNewest(origin, host);
+    return host;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#hosts.values()].map((host) => host.close()));
+  }
+}

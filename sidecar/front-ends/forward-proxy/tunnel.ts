@@ -1,0 +1,236 @@
+// One tunnel: a CONNECT, or a WebSocket to a plain HTTP host. It is a single tool call that lasts until both sides
+// have closed. Its bytes are not read.
+
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { Call } from '../../../core/call/call.ts';
+import { createToolCost } from '../../../core/call/cost.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import { actualOf, UNSENT } from '../../../core/decide/settlement.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { Admission } from '../../call/admission.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { CallOutcome } from '../../call/call-observer.ts';
+import { deny, type RecordedDenial } from '../../call/deny.ts';
+import type { DenialOf } from '../../call/open-calls.ts';
+import { toolNamesOf } from '../../protocol/http/tool-names.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { sendResponse } from '../../protocol/response/send-response.ts';
+import { uptimeMs } from '../../transport/http1/connection-set.ts';
+import { toFieldLines } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import { upstreamFailed } from '../../upstream/upstream-error.ts';
+import { holdOf, NO_FACTS, RequestCaller } from '../http/caller.ts';
+import type { TrackedRequest } from '../http/forward-front-end.ts';
+import { appendLimitHeaders } from '../http/limit-headers.ts';
+import type { ProxyContext } from '../http/proxy-context.ts';
+import type { ProxyCaller } from './destination.ts';
+import type { ProxiedHost } from './host-table.ts';
+import { toEstablished } from './tunnel-head.ts';
+
+/** How long a tunnel will stay open cannot be learned, so it reserves next to nothing and is charged as it runs. */
+const COST = createToolCost({ learnedMs: 1, strictMs: 1_000 });
+
+export type TunnelRequest = {
+  readonly messages: Messages;
+  readonly handOver: NonNullable<Messages['handOver']>;
+  readonly host: ProxiedHost;
+  readonly caller: ProxyCaller;
+  /** Set for a WebSocket, whose request is passed on. */
+  readonly pathAndQuery?: string;
+  /** Gets the client's first bytes. If it returns true, they are served as requests, and the tunnel is refunded. */
+  isHttp(first: Buffer): boolean;
+};
+
+export class Tunnel implements TrackedRequest {
+  place = 0;
+  readonly #context: ProxyContext;
+  readonly #given: TunnelRequest;
+  readonly #caller: RequestCaller;
+  readonly #dialling = new AbortController();
+  readonly #admission: Admission;
+  #allowed: AllowedCall | undefined;
+  #sides: { readonly near: Duplex; readonly far: Socket } | undefined;
+  /** How many bytes had passed when that number last changed. */
+  #activity = { bytes: 0, atMs: 0 };
+  /** Undefined once the tunnel has ended. */
+  #ended: (() => void) | undefined;
+
+  constructor(context: ProxyContext, given: TunnelRequest) {
+    this.#context = context;
+    this.#given = given;
+    this.#admission = new Admission(context);
+    this.#caller = new RequestCaller(context, given.messages.request, given.caller);
+  }
+
+  get agent(): string {
+    return this.#caller.agent;
+  }
+
+  get isHeld(): boolean {
+    return this.#admission.isHeld;
+  }
+
+  start(ended: () => void): void {
+    this.#ended = ended;
+    const { response } = this.#given.messages;
+    response.keepsAlive = false;
+    response.on('close', () => this.#end(this.#sides ? 'complete' : 'client-abort'));
+    this.#caller.verify((denial) => this.#decide(denial ?? this.#given.host.denial));
+  }
+
+  #decide(denial: Denial | undefined): void {
+    if (this.#ended === undefined) return;
+    const { host, messages, pathAndQuery } = this.#given;
+    const call = this.#identify();
+    if (denial !== undefined) {
+      this.#sendDenial(deny(this.#context, { call, denial }));
+      return;
+    }
+    const toRepeatable = () => ({
+      digest: hashString([call.agent, call.user, call.session, call.upstream].join('\n')),
+      connection: messages.connection,
+      repeats: undefined,
+    });
+    const hold = holdOf(OTHER_SERVICE, this.#caller.headers.single);
+    const target = host.authority + (pathAndQuery ?? '');
+    const why = host.whyUnmetered;
+    // Clients do not show the reason of a denied CONNECT.
+    if (why !== undefined) this.#context.toolServers.warnOfUnreadModel(host);
+    const metering = why === undefined ? 'complete' : 'unreadable';
+    this.#admission.submit({
+      requests: [{ call, cost: COST, metering, why, toRepeatable, target, ...hold }],
+      decided: (result) => {
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else for (const allowed of result.allowed) this.#dial(allowed);
+      },
+    });
+  }
+
+  /** The tool of a CONNECT is its host. A WebSocket has a path, like any other request. */
+  #identify(): Call {
+    const { host, messages, pathAndQuery } = this.#given;
+    const path = pathAndQuery?.split('?', 1)[0] ?? '';
+    const tools = (path === '' ? undefined : toolNamesOf(path)) ?? [host.name];
+    const { method } = messages.request;
+    const content = { facts: { ...NO_FACTS, tools }, isUnreadable: host.whyUnmetered !== undefined };
+    return this.#caller.identify({ upstream: host.name, service: OTHER_SERVICE, method, path }, content);
+  }
+
+  #dial(allowed: AllowedCall): void {
+    this.#allowed = allowed;
+    allowed.record();
+    this.#given.host.dial(this.#dialling.signal).then(
+      (far) => (this.#allowed === undefined ? far.destroy() : this.#join(far, allowed)),
+      (error: unknown) => this.#fail(upstreamFailed(error, false), 'upstream-failed'),
+    );
+  }
+
+  #join(far: Socket, allowed: AllowedCall): void {
+    const { handOver, host, pathAndQuery, isHttp } = this.#given;
+    const near = handOver((first) => {
+      if (!isHttp(first)) return false;
+      far.unpipe(near).destroy();
+      this.#sides = undefined;
+      this.#settle('complete');
+      return true;
+    });
+    this.#sides = { near, far };
+    this.#activity.atMs = uptimeMs();
+    allowed.watched?.served(this.#context.clock.nowMs());
+    if (pathAndQuery === undefined) {
+      const fields = ['flyball-decision', allowed.id];
+      appendLimitHeaders(fields, this.#context.governor.views.standings(allowed.chain));
+      near.write(toEstablished(fields), 'latin1');
+    } else {
+      const fields = ['host', host.authority, 'connection', 'Upgrade', 'upgrade', 'websocket'];
+      far.write(
+        `GET ${pathAndQuery} HTTP/1.1\r\n${toFieldLines([...fields, ...this.#caller.headers.forwarded])}\r\n`,
+        'latin1',
+      );
+    }
+    far.on('error', () => this.#cut('upstream-broken'));
+    far.allowHalfOpen = true;
+    near.pipe(far).pipe(near);
+  }
+
+  /** Answers an allowed call that was never connected. */
+  #fail(denial: Denial, outcome: CallOutcome): void {
+    const allowed = this.#allowed;
+    if (allowed === undefined) return;
+    this.#settle(outcome, denial);
+    this.#sendDenial({ denial, decisionId: allowed.id });
+  }
+
+  #sendDenial({ denial, decisionId }: RecordedDenial): void {
+    const context = { decisionId, wallClockMs: this.#context.clock.wallMs(), attempt: 1 };
+    sendResponse(this.#given.messages.response, OTHER_SERVICE.protocol.toDenialResponse(denial, context));
+  }
+
+  #settle(outcome: CallOutcome, failure?: Denial): void {
+    const allowed = this.#allowed;
+    this.#allowed = undefined;
+    if (this.#sides === undefined) this.#dialling.abort();
+    allowed?.settle({
+      outcome,
+      actual: this.#sides ? actualOf({ kind: 'ran', ranMs: allowed.ranMs }) : UNSENT,
+      status: failure ? httpStatusOf(failure) : this.#sides ? 200 : 0,
+      failure: failure?.reason,
+      usage: undefined,
+      spendMicros: undefined,
+      estimated: false,
+      estimateError: undefined,
+    });
+  }
+
+  /** Closes both sides without a word: a tunnel has no place for one. */
+  #cut(outcome: CallOutcome): void {
+    this.#sides?.far.destroy();
+    this.#end(outcome);
+    this.#given.messages.response.destroy();
+  }
+
+  #end(outcome: CallOutcome): void {
+    const ended = this.#ended;
+    this.#ended = undefined;
+    if (ended === undefined) return;
+    this.#admission.abandon();
+    this.#settle(outcome);
+    if (this.#sides?.far.writable) {
+      // The host still gets what the client sent before it closed.
+      const { near, far } = this.#sides;
+      far
+        .unpipe(near)
+        .resume()
+        .setTimeout(this.#given.host.idleMs, () => far.destroy());
+      near.unpipe(far);
+      for (let rest = near.read(); rest !== null; rest = near.read()) far.write(rest);
+      far.destroySoon();
+    }
+    ended();
+  }
+
+  /** Also closes a tunnel that has been idle for too long. */
+  topUp(): void {
+    this.#allowed?.renew();
+    if (this.#sides === undefined) return;
+    const bytes = this.#sides.far.bytesRead + this.#sides.far.bytesWritten;
+    if (bytes !== this.#activity.bytes) this.#activity = { bytes, atMs: uptimeMs() };
+    else if (uptimeMs() - this.#activity.atMs > this.#given.host.idleMs) this.#cut('complete');
+  }
+
+  /** A cancellation cannot name a tunnel. */
+  cancelIf(): void {}
+
+  interrupt(denialOf: DenialOf): void {
+    const denial = this.#allowed && denialOf(this.#allowed.call);
+    if (denial === undefined) return;
+    if (this.#sides === undefined) this.#fail(denial, 'shutdown');
+    else this.#cut('shutdown');
+  }
+
+  stop(): void {
+    this.#cut('shutdown');
+  }
+}

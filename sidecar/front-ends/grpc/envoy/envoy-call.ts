@@ -1,0 +1,192 @@
+// Makes a call of Envoy's descriptors: what must be free for it to pass, and what it is charged.
+
+import { create } from '@bufbuild/protobuf';
+import { UNKNOWN } from '../../../../core/call/call.ts';
+import { type CallCost, STRENGTHS } from '../../../../core/call/cost.ts';
+import { countedTokens } from '../../../../core/call/counted-tokens.ts';
+import { type CostVector, UNIT_INDEX } from '../../../../core/call/unit.ts';
+import type { Usage } from '../../../../core/call/usage.ts';
+import { actualOf } from '../../../../core/decide/settlement.ts';
+import type { Denial } from '../../../../core/denial/denial.ts';
+import { costMicros } from '../../../../core/prices/bill.ts';
+import type {
+  RateLimitDescriptor,
+  RateLimitRequest,
+} from '../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { CallKind, type Call as CallMessage, CallSchema } from '../../../../proto/gen/flyball/v1/call_pb.ts';
+import type { CallSettlement } from '../../../call/allowed-call.ts';
+import type { CallRequest } from '../../../call/call-request.ts';
+import { identityInvalid, malformed } from '../../../call/denials.ts';
+import { readCall } from '../call-request.ts';
+import { FieldProblems } from '../field-problems.ts';
+import type { GrpcContext } from '../grpc-context.ts';
+
+const NO_REPORT =
+  'The proxy has not promised to report tokens: add a descriptor with the unit total_tokens and 0 hits, and report them when the call ends.';
+
+export type EnvoyCall = {
+  /**
+   * - request: it has hits of `requests`. It is decided, and charged only if it is allowed.
+   * - report: it has hits of other units. They were used already, so they are always charged.
+   * - total: it has only hits of `total_tokens`. It is a report if one is due, and else an estimate before a call.
+   * - check: it has no hits, and is charged nothing.
+   */
+  readonly kind: 'request' | 'report' | 'total' | 'check';
+  readonly wanted: Pick<CallRequest, 'call' | 'cost' | 'metering' | 'isUnbounded' | 'why'>;
+  readonly use: CallSettlement & { readonly actual: CostVector };
+};
+
+type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
+
+const NAME_KEYS = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+
+/** The values of the entry `unit`, which says what the hits of its descriptor count. */
+const HIT_UNITS = [
+  'requests',
+  'input_tokens',
+  'cache_read_tokens',
+  'cache_write_tokens',
+  'output_tokens',
+  'total_tokens',
+  'cost_micros',
+  'compute_ms',
+] as const;
+
+/** The hits by unit. A unit that no descriptor has is absent. */
+type Hits = Partial<Record<(typeof HIT_UNITS)[number], number>>;
+
+type DescribedCall = {
+  readonly names: Partial<Record<(typeof NAME_KEYS)[number], string>>;
+  readonly hits: Hits;
+};
+
+/** Never throws. `request` is undefined if its bytes could not be decoded. */
+export function readEnvoyCall(
+  request: RateLimitRequest | undefined,
+  context: Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'>,
+): EnvoyCall | InvalidCall {
+  if (request === undefined) return invalid('the message is not a RateLimitRequest');
+  const problems = new FieldProblems();
+  const described = readDescriptors(request, problems);
+  const { hits } = described;
+  const usage = toUsage(hits);
+  const read = readCall({ call: toCallMessage(described, usage) }, context, problems);
+  if (read.kind === 'foreign-agent') return { kind: 'invalid', denial: identityInvalid(read.problem) };
+  if (read.kind === 'invalid') {
+    const [{ field = '', description = '' } = {}] = problems.found;
+    return invalid(`${field.replace('call.', '')} ${description}`);
+  }
+  const { call, cost, metering } = read.requested;
+  const requests = hits.requests ?? 0;
+  const price = call.kind === 'LLM' ? context.prices.of(call.model) : undefined;
+  const spendMicros = hits.cost_micros ?? (usage && price && costMicros(price, usage));
+  const actual = actualOf(usage ? { kind: 'used', tokens: countedTokens(usage), spendMicros } : COUNTED);
+  actual[UNIT_INDEX.Requests] = requests;
+  actual[UNIT_INDEX.ToolCalls] = call.kind === 'Tool' ? requests : 0;
+  actual[UNIT_INDEX.ComputeSeconds] = hits.compute_ms ?? 0;
+  return {
+    kind: kindOf(hits),
+    // Envoy cannot lower the output cap of a call.
+    wanted: {
+      call,
+      cost: withRequests(cost, requests),
+      metering,
+      isUnbounded: call.kind === 'LLM',
+      why: metering === 'unreadable' ? NO_REPORT : undefined,
+    },
+    use: { ...COMPLETE, actual, usage, spendMicros, isPriceGuessed: call.isPriceGuessed },
+  };
+}
+
+const COUNTED = { kind: 'counted' } as const;
+
+const COMPLETE = {
+  outcome: 'complete',
+  status: 0,
+  failure: undefined,
+  estimated: false,
+  estimateError: undefined,
+  isUnseen: true,
+} as const;
+
+function invalid(problem: string): InvalidCall {
+  return { kind: 'invalid', denial: malformed(`In the rate limit request of the proxy, ${problem}.`) };
+}
+
+function kindOf(hits: Hits): EnvoyCall['kind'] {
+  if ((hits.requests ?? 0) > 0) return 'request';
+  if (!Object.values(hits).some((amount) => amount > 0)) return 'check';
+  return Object.keys(hits).join() === 'total_tokens' ? 'total' : 'report';
+}
+
+/** Undefined if no descriptor counts tokens or dollars. The unexplained part of a total is output, which costs most. */
+function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefined {
+  if (Object.keys(hits).length === 0) return undefined;
+  const { input_tokens: inputTokens = 0, output_tokens: output = 0, total_tokens: total = 0 } = hits;
+  const { cache_read_tokens: cacheReadTokens = 0, cache_write_tokens: cacheWriteTokens = 0 } = hits;
+  const outputTokens = Math.max(output, total - inputTokens - cacheReadTokens - cacheWriteTokens);
+  return { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens };
+}
+
+/** A cost of 0 would pass a limit that is used up. So each amount reserves at least 1, which `use` then refunds. */
+function toCallMessage({ names, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
+  const message = create(CallSchema, { ...names, kind: CallKind.HTTP, estimated: true });
+  if (names.tool !== undefined) message.kind = CallKind.TOOL;
+  else if (names.model !== undefined || usage !== undefined) message.kind = CallKind.LLM;
+  message.model ||= UNKNOWN;
+  if (usage !== undefined) {
+    message.inputTokens = atLeastOne(countedTokens(usage).input);
+    message.maxOutputTokens = atLeastOne(usage.outputTokens);
+  }
+  if (hits.cost_micros !== undefined) message.costMicros = atLeastOne(hits.cost_micros);
+  if (hits.compute_ms !== undefined) message.computeMs = atLeastOne(hits.compute_ms);
+  return message;
+}
+
+function atLeastOne(amount: number): bigint {
+  return BigInt(Math.max(1, amount));
+}
+
+function withRequests(one: CallCost, requests: number): CallCost {
+  if (requests === 1) return one;
+  const cost = Array.from(one);
+  for (const block of STRENGTHS) {
+    for (const unit of [UNIT_INDEX.Requests, UNIT_INDEX.ToolCalls])
+      cost[block + unit] = (one[block + unit] ?? 0) * requests;
+  }
+  return cost;
+}
+
+// Reads Envoy's descriptors. Together they describe one call: their entries name it, and their hits are its amounts.
+
+/**
+ * Entries with other keys are ignored. Of several descriptors with one unit the largest counts, because a proxy sends
+ * the same hits with each of them. What is wrong is added to `problems`.
+ */
+function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
+  const described: DescribedCall = { names: {}, hits: {} };
+  if (request.descriptors.length === 0) problems.add('descriptors', 'is empty; send at least one');
+  for (const descriptor of request.descriptors) {
+    addNames(described.names, descriptor, problems);
+    const given = descriptor.entries.find(({ key }) => key === 'unit')?.value ?? 'requests';
+    const unit = HIT_UNITS.find((each) => each === given);
+    const amount = problems.amount('hits_addend', hitsOf(descriptor, request)) ?? 0;
+    if (unit === undefined) problems.add('unit', `is unknown; send one of ${HIT_UNITS.join(', ')}`);
+    else described.hits[unit] = Math.max(described.hits[unit] ?? 0, amount);
+  }
+  return described;
+}
+
+function addNames(names: DescribedCall['names'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
+  for (const { key, value } of entries) {
+    const name = NAME_KEYS.find((each) => each === key);
+    if (name === undefined || value === '') continue;
+    if ((names[name] ?? value) !== value) problems.add(name, 'has two values; a request describes one call');
+    names[name] = value;
+  }
+}
+
+/** A refund counts as 0: nothing shows that its hits were ever charged. */
+function hitsOf({ hitsAddend, isNegativeHits }: RateLimitDescriptor, request: RateLimitRequest): bigint {
+  return isNegativeHits ? 0n : (hitsAddend ?? BigInt(Math.max(1, request.hitsAddend)));
+}

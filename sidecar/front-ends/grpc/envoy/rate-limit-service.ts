@@ -1,0 +1,274 @@
+// Envoy's rate limit service (docs/envoy.md). Envoy never says when a call ends, so each call is settled at once.
+
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { durationFromMs } from '@bufbuild/protobuf/wkt';
+import type { ServerUnaryCall } from '@grpc/grpc-js';
+import { windowSecondsOf } from '../../../../core/bucket/bucket-shape.ts';
+import type { Call } from '../../../../core/call/call.ts';
+import { NO_COST } from '../../../../core/call/cost.ts';
+import type { Chain } from '../../../../core/chain/chain.ts';
+import type { Denial } from '../../../../core/denial/denial.ts';
+import { countedViolations, limitName } from '../../../../core/denial/violation.ts';
+import { RecentTable } from '../../../../core/runaways/recent-table.ts';
+import type { Standing } from '../../../../core/view/standing.ts';
+import {
+  RateLimitResponse_Code as Code,
+  type RateLimitRequestSchema,
+  type RateLimitResponse,
+  type RateLimitResponse_DescriptorStatusSchema,
+  RateLimitResponseSchema,
+  type RateLimitService,
+  RateLimitResponse_RateLimit_Unit as TimeUnit,
+} from '../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import type { Handlers, Received } from '../../../../wire/service-definition.ts';
+import { Admission } from '../../../call/admission.ts';
+import type { AllowedCall } from '../../../call/allowed-call.ts';
+import type { UnqueuedRequest } from '../../../call/call-request.ts';
+import { holdBoundMs } from '../../../call/deadline.ts';
+import { stopping } from '../../../call/denials.ts';
+import type { CallerConnection } from '../../../call/denied-callers.ts';
+import { deny, type RecordedDenial } from '../../../call/deny.ts';
+import { http } from '../../../protocol/http/protocol.ts';
+import type { HttpResponse } from '../../../protocol/protocol.ts';
+import { appendLimitHeaders } from '../../http/limit-headers.ts';
+import { unreadCall } from '../call-request.ts';
+import type { LimitsContext } from '../limits-service.ts';
+import { repeatableOf } from '../reserve-call.ts';
+import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
+
+type Rpc = ServerUnaryCall<Received<typeof RateLimitRequestSchema>, RateLimitResponse>;
+
+type Status = MessageInitShape<typeof RateLimitResponse_DescriptorStatusSchema>;
+
+type ShownLimit = {
+  readonly name: string;
+  readonly quota: number;
+  readonly windowSeconds: number | undefined;
+  readonly remaining: number;
+  readonly resetMs: number;
+};
+
+const TIME_UNITS: ReadonlyMap<number | undefined, TimeUnit> = new Map([
+  [1, TimeUnit.SECOND],
+  [60, TimeUnit.MINUTE],
+  [3_600, TimeUnit.HOUR],
+  [86_400, TimeUnit.DAY],
+]);
+
+const MAX_UINT32 = 2 ** 32 - 1;
+
+/** Creates the handler of ShouldRateLimit. */
+export function createRateLimitService(context: LimitsContext): Handlers<typeof RateLimitService> {
+  const due = new DueReports();
+  return {
+    shouldRateLimit: (rpc, reply) => {
+      new RateLimitRpc(context, due, rpc, (response) => reply(null, response)).start();
+    },
+  };
+}
+
+/** A report counts even if its connection has closed. */
+const CLOSED: CallerConnection = { id: 0, isOpen: false };
+
+/** The callers whose due reports are remembered. It is bounded because callers choose their names. */
+const MAX_CALLERS = 10_000;
+
+/**
+ * Counts, for each agent and user, the allowed calls whose tokens are not reported yet. agentgateway sends an estimate
+ * before a call in the same form as the report after it, and only this count tells them apart. A count that is too high
+ * charges a denied call. One that is too low, as after a restart, loses a total that no longer fits.
+ */
+class DueReports {
+  readonly #counts = new RecentTable<number, string>(MAX_CALLERS);
+
+  expect(call: Call): void {
+    const caller = callerOf(call);
+    this.#counts.set(caller, (this.#counts.get(caller) ?? 0) + 1);
+  }
+
+  /** False if none was due. */
+  take(call: Call): boolean {
+    const caller = callerOf(call);
+    const count = this.#counts.get(caller) ?? 0;
+    if (count > 0) this.#counts.set(caller, count - 1);
+    return count > 0;
+  }
+}
+
+function callerOf({ agent, user }: Call): string {
+  return `${agent}/${user}`;
+}
+
+/** One RPC, from its request to its response. */
+class RateLimitRpc {
+  readonly #context: LimitsContext;
+  readonly #due: DueReports;
+  readonly #rpc: Rpc;
+  readonly #connection: CallerConnection;
+  readonly #reply: (response: RateLimitResponse) => void;
+  #call: Call | undefined;
+
+  constructor(
+    context: LimitsContext,
+    due: DueReports,
+    rpc: Rpc,
+    reply: (response: RateLimitResponse) => void,
+  ) {
+    this.#context = context;
+    this.#due = due;
+    this.#rpc = rpc;
+    this.#connection = context.connections.find(rpc.getPeer()) ?? CLOSED;
+    this.#reply = reply;
+  }
+
+  start(): void {
+    const read = readEnvoyCall(this.#rpc.request.message, this.#context);
+    if (read.kind === 'invalid') {
+      this.#deny(read.denial);
+      return;
+    }
+    this.#call = read.wanted.call;
+    this.#context.roster.take(this.#call.agent);
+    if (read.kind !== 'request') this.#checkAndCharge(read);
+    else if (this.#context.admissions.isDraining) this.#deny(stopping(this.#connection.id));
+    else this.#decide(read);
+  }
+
+  #decide({ wanted, use }: EnvoyCall): void {
+    const timeoutMs = Number(this.#rpc.getDeadline()) - this.#context.clock.wallMs();
+    const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
+    const admission = new Admission(this.#context);
+    admission.submit({
+      requests: [{ ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) }],
+      decided: (result) => {
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else for (const allowed of result.allowed) this.#allow(allowed, use);
+      },
+    });
+    if (admission.isHeld) this.#rpc.on('cancelled', () => admission.abandon());
+  }
+
+  #allow(allowed: AllowedCall, use: EnvoyCall['use']): void {
+    const { governor } = this.#context;
+    allowed.settle(use);
+    if (use.usage !== undefined) this.#due.expect(allowed.call);
+    this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(allowed.chain), allowed.id));
+  }
+
+  /**
+   * Answers whether a call with these amounts would pass. The amounts of a report are charged either way, and those of
+   * an estimate only if it would.
+   */
+  #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
+    const { governor, admissions } = this.#context;
+    const request = { ...wanted, maxHoldMs: 0 };
+    const preview = admissions.preview(request);
+    const hasTokens = use.usage !== undefined;
+    const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
+    const isReport = kind === 'report' || wasDue;
+    // The call of a report has run, so it is not recorded as denied.
+    if (!isReport && preview.kind === 'deny') {
+      this.#deny(preview.denial);
+      return;
+    }
+    if (!isReport && hasTokens) this.#due.expect(wanted.call);
+    if (kind !== 'check') this.#charge(request, use, preview.chain);
+    if (preview.kind === 'deny') this.#sendDenial({ denial: preview.denial, decisionId: '' });
+    else this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(preview.chain)));
+  }
+
+  #charge(request: UnqueuedRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
+    const { governor, observer, nextDecisionId } = this.#context;
+    const cost = Array.from(NO_COST, (none, at) => use.actual[at] ?? none);
+    governor.charge({ ...request, cost, metering: 'complete', isUnbounded: false });
+    const added = { ...use, id: nextDecisionId(), call: request.call, durationMs: 0, isAddition: true };
+    if (chain !== undefined) observer.settled({ ...added, chain });
+  }
+
+  #deny(denial: Denial): void {
+    const call = this.#call ?? unreadCall(this.#context.workload);
+    this.#sendDenial(deny(this.#context, { call, denial }));
+  }
+
+  /** In the error format of the upstream's API, so that its SDKs show the text. */
+  #sendDenial({ denial, decisionId }: RecordedDenial): void {
+    const { upstreams, clock } = this.#context;
+    const protocol = upstreams.get(this.#call?.upstream ?? '')?.service.protocol ?? http;
+    const response = protocol.toDenialResponse(denial, {
+      decisionId,
+      wallClockMs: clock.wallMs(),
+      attempt: 1,
+    });
+    this.#reply(toDeniedResponse(this.#descriptors, denial, response));
+  }
+
+  get #descriptors(): number {
+    return this.#rpc.request.message?.descriptors.length ?? 0;
+  }
+}
+
+// The answers to Envoy. It adds their headers to its response, and sends the body of a denial with its own status.
+
+/** The status of each descriptor shows the tightest enforced limit of the call. */
+function toAllowedResponse(
+  descriptors: number,
+  standings: readonly Standing[],
+  decisionId?: string,
+): RateLimitResponse {
+  const fields = decisionId === undefined ? [] : ['flyball-decision', decisionId];
+  appendLimitHeaders(fields, standings);
+  const [tightest] = standings
+    .filter(({ rule }) => !rule.shadow && rule.unit !== 'Concurrency')
+    .sort((a, b) => b.usedPercent - a.usedPercent);
+  const status = toStatus(Code.OK, tightest && toShownLimit(tightest));
+  return create(RateLimitResponseSchema, {
+    overallCode: Code.OK,
+    statuses: new Array<Status>(descriptors).fill(status),
+    responseHeadersToAdd: fields.flatMap((key, at) =>
+      at % 2 === 0 ? { key, value: fields[at + 1] ?? '' } : [],
+    ),
+  });
+}
+
+/** Every denial is OVER_LIMIT. Envoy takes a gRPC error for a broken service, and by default lets the call pass. */
+function toDeniedResponse(
+  descriptors: number,
+  denial: Denial,
+  { headers, body }: HttpResponse,
+): RateLimitResponse {
+  const [binding] = countedViolations(denial);
+  const status = toStatus(
+    Code.OVER_LIMIT,
+    binding && { ...binding, name: limitName(binding.policy.name, binding.limit), resetMs: denial.waitMs },
+  );
+  return create(RateLimitResponseSchema, {
+    overallCode: Code.OVER_LIMIT,
+    statuses: new Array<Status>(descriptors).fill(status),
+    responseHeadersToAdd: headers.map(([key, value]) => ({ key, value })),
+    rawBody: Buffer.from(body),
+  });
+}
+
+function toShownLimit({ rule, remaining, resetMs }: Standing): ShownLimit {
+  const name = limitName(rule.policy, rule.limit);
+  return { name, quota: rule.quota, windowSeconds: windowSecondsOf(rule.shape), remaining, resetMs };
+}
+
+function toStatus(code: Code, limit: ShownLimit | undefined): Status {
+  if (limit === undefined) return { code };
+  const { name, quota, windowSeconds, remaining, resetMs } = limit;
+  const unit = TIME_UNITS.get(windowSeconds) ?? TimeUnit.UNKNOWN;
+  return {
+    code,
+    currentLimit: { name, requestsPerUnit: toUint32(quota), unit },
+    limitRemaining: toUint32(remaining),
+    // Envoy drops fractions of a second, and a client that waits less is denied again.
+    ...(Number.isFinite(resetMs) && {
+      durationUntilReset: durationFromMs(Math.ceil(resetMs / 1_000) * 1_000),
+    }),
+  };
+}
+
+function toUint32(amount: number): number {
+  return Math.min(MAX_UINT32, Math.max(0, Math.floor(amount)));
+}

@@ -1,0 +1,17 @@
+// The dependencies that all parts of the gRPC API share.
+
+import type { AdmissionStep } from '../../call/admission-step.ts';
+import type { CallContext } from '../../call/call-context.ts';
+import type { AgentRoster } from '../../identity/agent-roster.ts';
+import type { OwnStanding, ViewQuery } from '../../observe/views/limits-view.ts';
+import type { Prices } from '../../protocol/meter/prices.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+
+export type GrpcContext = CallContext & {
+  readonly steps: readonly AdmissionStep[];
+  readonly prices: Prices;
+  readonly roster: AgentRoster;
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  /** The current status of one agent's limits. */
+  standings(query: ViewQuery): OwnStanding[];
+};

@@ -1,0 +1,181 @@
+// The gRPC port of the sidecar: the Limits, Envoy rate limit and health services, on loopback and on a Unix socket.
+//
+// grpc-js handles the protocol. The sidecar owns the sockets (connections.ts), because a reservation ends with its
+// connection.
+
+import { createServer, type Server as NetServer, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { create } from '@bufbuild/protobuf';
+import { Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { LimitsService } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import {
+  Health,
+  type HealthCheckResponse,
+  HealthCheckResponseSchema,
+  HealthListResponseSchema,
+  HealthCheckResponse_ServingStatus as Serving,
+} from '../../../proto/gen/grpc/health/v1/health_pb.ts';
+import { listen } from '../../../runtime/listen.ts';
+import { addService, type Handlers } from '../../../wire/service-definition.ts';
+import { Admissions } from '../../call/admission.ts';
+import { Connections } from './connections.ts';
+import { createRateLimitService } from './envoy/rate-limit-service.ts';
+import type { GrpcContext } from './grpc-context.ts';
+import { toGrpcError } from './grpc-denial.ts';
+import { createLimitsService } from './limits-service.ts';
+import { ReservationRegistry } from './reservation-registry.ts';
+import { listenOnUnixSocket } from './unix-socket.ts';
+import { Watchers } from './watchers.ts';
+
+/** Concurrent streams per connection: the recommended minimum (RFC 9113, 6.5.2). */
+const MAX_STREAMS = 100;
+/**
+ * The size limit of a message: 5 KiB for names, the rest for arguments. Unfinished messages are buffered, so all
+ * connections together can take 400 MiB.
+ */
+export const MAX_MESSAGE_BYTES = 16 * 1_024;
+const MAX_CONNECTIONS = 256;
+
+/**
+ * An idle client is pinged after KEEPALIVE_MS, and disconnected if it does not reply within KEEPALIVE_TIMEOUT_MS. So a
+ * reservation that is bound to a connection holds its slot for at most 10 s after its client has stopped.
+ */
+const KEEPALIVE_MS = 5_000;
+const KEEPALIVE_TIMEOUT_MS = 5_000;
+
+/** The time allowed for sending the last responses at shutdown. */
+const LAST_ANSWERS_MS = 500;
+
+/** Where to listen. An undefined address is not used. */
+export type GrpcAddresses = {
+  /** On 127.0.0.1; 0 asks the system for a free one. */
+  readonly port: number | undefined;
+  readonly socket: string | undefined;
+};
+
+/** Serves the API of one sidecar. */
+export class GrpcServer {
+  readonly #server = new Server({
+    'grpc.max_concurrent_streams': MAX_STREAMS,
+    'grpc.max_receive_message_length': MAX_MESSAGE_BYTES,
+    'grpc.keepalive_time_ms': KEEPALIVE_MS,
+    'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
+    'grpc.enable_channelz': 0,
+  });
+  readonly #injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+  readonly #listeners: NetServer[] = [];
+  readonly #reservations: ReservationRegistry;
+  readonly #connections: Connections;
+  readonly #admissions: Admissions;
+  readonly #watchers = new Watchers();
+  #onIdle: () => void = () => undefined;
+
+  constructor(context: GrpcContext) {
+    this.#reservations = new ReservationRegistry(() => this.#onIdle());
+    this.#connections = new Connections((connection) => {
+      this.#reservations.connectionClosed(connection);
+      this.#onIdle();
+    });
+    this.#admissions = new Admissions(context.governor, context.steps);
+    const forCalls = {
+      ...context,
+      reservations: this.#reservations,
+      connections: this.#connections,
+      admissions: this.#admissions,
+      watchers: this.#watchers,
+    };
+    addService(this.#server, LimitsService, createLimitsService(forCalls));
+    addService(this.#server, RateLimitService, createRateLimitService(forCalls));
+    const isServing = (): boolean =>
+      context.governor.active.policies.revision > 0 && !this.#admissions.isDraining;
+    addService(
+      this.#server,
+      Health,
+      createHealthService([LimitsService.typeName, RateLimitService.typeName], isServing, this.#watchers),
+    );
+  }
+
+  /** Reservations that are open and calls that are held. */
+  get openCalls(): number {
+    return this.#reservations.claims;
+  }
+
+  /** Listens; resolves to the port in use. Rejects with the system's error, or a Problem about the socket's path. */
+  async listen({ port, socket }: GrpcAddresses): Promise<number | undefined> {
+    if (socket !== undefined) await listenOnUnixSocket(this.#createListener(), socket);
+    return port === undefined ? undefined : listen(this.#createListener(), '127.0.0.1', port);
+  }
+
+  /**
+   * Shuts down gracefully. Denies new and held calls, and waits up to `graceMs` for connected clients to settle their
+   * reservations. The remaining ones are charged as reserved. Resolves when every connection is closed.
+   */
+  async close(graceMs: number): Promise<void> {
+    const closed = this.#listeners.map((listener) => new Promise((resolve) => listener.close(resolve)));
+    this.#admissions.drain();
+    this.#watchers.sendChanges();
+    if (this.#reservations.claims > 0 && this.#connections.size > 0) await this.#idle(graceMs);
+    this.#watchers.close();
+    this.#reservations.stop();
+    this.#injector.drain(LAST_ANSWERS_MS);
+    await Promise.race([Promise.all(closed), pause(LAST_ANSWERS_MS, undefined, { ref: false })]);
+    this.#connections.destroy();
+    await Promise.all(closed);
+    this.#server.forceShutdown();
+  }
+
+  #createListener(): NetServer {
+    const listener = createServer({ noDelay: true }, (socket) => this.#accept(socket));
+    listener.maxConnections = MAX_CONNECTIONS;
+    this.#listeners.push(listener);
+    return listener;
+  }
+
+  #accept(socket: Socket): void {
+    this.#connections.add(socket);
+    this.#injector.injectConnection(socket);
+  }
+
+  /** Resolves when no call is open, no client is connected, or `graceMs` has passed. */
+  #idle(graceMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, graceMs);
+      this.#onIdle = () => {
+        if (this.#reservations.claims > 0 && this.#connections.size > 0) return;
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+}
+
+/** The handlers for these services and for '', which means all of them. `isServing` is called for every response. */
+function createHealthService(
+  services: readonly string[],
+  isServing: () => boolean,
+  watchers: Watchers,
+): Handlers<typeof Health> {
+  const known: ReadonlySet<string> = new Set(['', ...services]);
+  const stateOf = (service: string): HealthCheckResponse => {
+    const serving = isServing() ? Serving.SERVING : Serving.NOT_SERVING;
+    return create(HealthCheckResponseSchema, {
+      status: known.has(service) ? serving : Serving.SERVICE_UNKNOWN,
+    });
+  };
+  return {
+    check: ({ request }, reply) => {
+      const service = request.message?.service ?? '';
+      if (known.has(service)) reply(null, stateOf(service));
+      else reply(toGrpcError(status.NOT_FOUND, 'There is no service of this name here.', 'SERVICE_UNKNOWN'));
+    },
+    list: (_rpc, reply) => {
+      const statuses = Object.fromEntries([...known].map((name) => [name, stateOf(name)]));
+      reply(null, create(HealthListResponseSchema, { statuses }));
+    },
+    watch: (stream) => {
+      const service = stream.request.message?.service ?? '';
+      watchers.add(HealthCheckResponseSchema, stream, () => stateOf(service));
+    },
+  };
+}

@@ -1,0 +1,172 @@
+// Computes what a call is charged when its reservation ends, from the client's report.
+
+import { writeInput, writeTotals } from '../../../core/call/cost.ts';
+import { countedTokens } from '../../../core/call/counted-tokens.ts';
+import { type CostVector, createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import { actualOf } from '../../../core/decide/settlement.ts';
+import { costMicros } from '../../../core/prices/bill.ts';
+import { isGuess, type Price } from '../../../core/prices/price.ts';
+import type { Usage as UsageMessage } from '../../../proto/gen/flyball/v1/call_pb.ts';
+import type { CallOutcome } from '../../call/call-observer.ts';
+import type { Prices } from '../../protocol/meter/prices.ts';
+import type { FieldProblems } from './field-problems.ts';
+import type { Reservation, ReservedAmounts } from './reservation.ts';
+
+/** How a call ended, according to its client. */
+export type ReportedOutcome = 'complete' | 'failed' | 'not-sent';
+
+/** The final charge of a call, and the usage behind it. */
+export type ReportedUse = {
+  readonly outcome: CallOutcome;
+  /** The amounts by unit; NaN means "as reserved". Undefined: all units are charged as reserved. */
+  readonly actual: CostVector | undefined;
+  readonly usage: Usage | undefined;
+  readonly spendMicros: number | undefined;
+  readonly isPriceGuessed?: boolean | undefined;
+  /** True if an amount that the client could have reported is charged as reserved. */
+  readonly estimated: boolean;
+};
+
+const OUTCOME_OF: Readonly<Record<ReportedOutcome, CallOutcome>> = {
+  complete: 'complete',
+  failed: 'upstream-failed',
+  'not-sent': 'client-abort',
+};
+
+/** Validates the amounts of a report. */
+export function checkUsage(usage: UsageMessage | undefined, problems: FieldProblems): void {
+  problems.amount('usage.input_tokens', usage?.inputTokens);
+  problems.amount('usage.cache_read_tokens', usage?.cacheReadTokens);
+  problems.amount('usage.cache_write_tokens', usage?.cacheWriteTokens);
+  problems.amount('usage.output_tokens', usage?.outputTokens);
+  problems.amount('usage.compute_ms', usage?.computeMs);
+  problems.amount('usage.cost_micros', usage?.costMicros);
+}
+
+/** The charge for a call without a report: everything as reserved. */
+export function asReserved(
+  { reserved, allowed }: Pick<Reservation, 'reserved' | 'allowed'>,
+  outcome: CallOutcome,
+): ReportedUse {
+  const { inputTokens, outputTokens, costMicros: spendMicros } = reserved;
+  const isMetered = isTokenCall(reserved);
+  return {
+    outcome,
+    actual: undefined,
+    usage: isMetered ? usageOf(inputTokens ?? 0, outputTokens ?? 0) : undefined,
+    spendMicros,
+    isPriceGuessed: allowed.call.isPriceGuessed,
+    estimated: isMetered || spendMicros !== undefined,
+  };
+}
+
+/** What a client reports. */
+export type ClientReport = {
+  readonly outcome: ReportedOutcome;
+  readonly usage: UsageMessage | undefined;
+  /** Milliseconds since the call was allowed. */
+  readonly ranMs: number;
+};
+
+/**
+ * The charge by the client's report. A failed call without usage is charged only the call itself, and a tool's run
+ * time.
+ */
+export function toReportedUse(
+  reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
+  report: ClientReport,
+  prices: Prices,
+): ReportedUse {
+  const { outcome, usage, ranMs } = report;
+  if (outcome === 'not-sent') return nothing(outcome, actualOf({ kind: 'unsent' }));
+  if (outcome === 'complete') reservation.tool?.ran(ranMs);
+  if (usage !== undefined) return used(reservation, { outcome, usage, ranMs }, prices);
+  if (outcome === 'failed')
+    return nothing(outcome, actualOf(reservation.tool ? { kind: 'ran', ranMs } : { kind: 'failed' }));
+  const asIs = asReserved(reservation, 'complete');
+  return reservation.tool === undefined ? asIs : { ...asIs, actual: unknownBut(ranMs) };
+}
+
+function used(
+  { reserved, allowed, tool }: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
+  { outcome, usage: reportedUsage, ranMs }: ClientReport & { readonly usage: UsageMessage },
+  prices: Prices,
+): ReportedUse {
+  const hasInput = inputFields(reportedUsage).some((tokens) => tokens !== undefined);
+  const hasOutput = reportedUsage.outputTokens !== undefined;
+  const hasTokens = hasInput || hasOutput;
+  const usage = toUsage(reportedUsage, hasInput, reserved);
+  const spend = toSpend(
+    reportedUsage,
+    hasTokens ? prices.of(allowed.call.model, { wallMs: prices.wallMs(ranMs) }) : undefined,
+    usage,
+  );
+  const counted = countedTokens(usage);
+  const actual = unknownBut(computeOf(reportedUsage, tool === undefined ? Number.NaN : ranMs));
+  if (hasInput) writeInput(actual, 0, counted);
+  if (hasOutput) actual[UNIT_INDEX.OutputTokens] = counted.output;
+  if (hasTokens) writeTotals(actual, 0, counted, counted.output);
+  actual[UNIT_INDEX.USD] = spend?.spendMicros ?? Number.NaN;
+  const isMetered = hasTokens || isTokenCall(reserved);
+  return {
+    outcome: OUTCOME_OF[outcome],
+    actual,
+    usage: isMetered ? usage : undefined,
+    ...(spend ?? { spendMicros: reserved.costMicros, isPriceGuessed: allowed.call.isPriceGuessed }),
+    estimated: isMetered && !(hasInput && hasOutput),
+  };
+}
+
+function computeOf({ computeMs }: UsageMessage, otherwise: number): number {
+  return computeMs === undefined ? otherwise : Number(computeMs);
+}
+
+/** A cost with only the compute time set. All other units are NaN, and so are charged as reserved. */
+function unknownBut(computeMs: number): CostVector {
+  const actual = createCostVector();
+  actual.fill(Number.NaN);
+  actual[UNIT_INDEX.ComputeSeconds] = computeMs;
+  return actual;
+}
+
+function inputFields(report: UsageMessage): readonly (bigint | undefined)[] {
+  return [report.inputTokens, report.cacheReadTokens, report.cacheWriteTokens];
+}
+
+/** The reported tokens. Unreported ones are taken from the reservation. */
+function toUsage(report: UsageMessage, hasInput: boolean, reserved: ReservedAmounts): Usage {
+  return {
+    inputTokens: hasInput ? Number(report.inputTokens ?? 0) : (reserved.inputTokens ?? 0),
+    cacheReadTokens: Number(report.cacheReadTokens ?? 0),
+    cacheWriteTokens: Number(report.cacheWriteTokens ?? 0),
+    outputTokens: Number(report.outputTokens ?? reserved.outputTokens ?? 0),
+  };
+}
+
+function toSpend(
+  report: UsageMessage,
+  price: Price | undefined,
+  usage: Usage,
+): Pick<ReportedUse, 'spendMicros' | 'isPriceGuessed'> | undefined {
+  if (report.costMicros !== undefined) return { spendMicros: Number(report.costMicros) };
+  return price && { spendMicros: costMicros(price, usage), isPriceGuessed: isGuess(price, undefined) };
+}
+
+function isTokenCall({ inputTokens, outputTokens }: ReservedAmounts): boolean {
+  return inputTokens !== undefined || outputTokens !== undefined;
+}
+
+function nothing(outcome: ReportedOutcome, actual: CostVector): ReportedUse {
+  return {
+    outcome: OUTCOME_OF[outcome],
+    actual,
+    usage: undefined,
+    spendMicros: undefined,
+    estimated: false,
+  };
+}
+
+function usageOf(inputTokens: number, outputTokens: number): Usage {
+  return { inputTokens, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens };
+}

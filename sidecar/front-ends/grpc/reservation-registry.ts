@@ -1,0 +1,230 @@
+// The reservations of gRPC clients. Each ends exactly once. Either its client settles it, or it is charged as reserved
+// when its ttl expires, its connection closes or the sidecar stops. The first ending wins, and later requests get it in
+// their response.
+
+import { randomFillSync } from 'node:crypto';
+import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
+import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { asReserved, type ReportedUse } from './reported-use.ts';
+import type { GrpcConnection, Reservation } from './reservation.ts';
+
+/** The most open reservations in total and per connection. A call claims its room before it is decided. */
+export const MAX_OPEN = 16_384;
+export const MAX_OPEN_PER_CONNECTION = 1_024;
+
+/** An ended reservation is remembered until at least MAX_OPEN others have been made. */
+const SLOTS = 2 * MAX_OPEN;
+
+/** A reservation without a ttl lives as long as its connection, and no longer than this. */
+export const MAX_TTL_MS = 86_400_000;
+
+/** The result of looking up a reservation id. */
+export type FoundReservation =
+  | { readonly kind: 'open'; readonly reservation: Reservation }
+  | { readonly kind: 'ended'; readonly ending: Ending };
+
+/** What a reservation is opened with. */
+export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool' | 'connection'> & {
+  /** Undefined: it ends with its connection. */
+  readonly ttlMs: number | undefined;
+};
+
+/** Open reservations, and recently ended ones. */
+export class ReservationRegistry {
+  readonly #slots = new ReservationSlots<Reservation, Ending>(SLOTS);
+  readonly #released: () => void;
+  #claims = 0;
+
+  /** `released` is called whenever room becomes free. */
+  constructor(released: () => void) {
+    this.#released = released;
+  }
+
+  /** Reservations that are open, and calls that may become one. */
+  get claims(): number {
+    return this.#claims;
+  }
+
+  /** Claims room for one reservation; false if there is none. The claim ends with `release` or with the reservation. */
+  claim(connection: GrpcConnection): boolean {
+    if (this.#claims >= MAX_OPEN || connection.claims >= MAX_OPEN_PER_CONNECTION) return false;
+    this.#claims += 1;
+    connection.claims += 1;
+    return true;
+  }
+
+  /** Releases a claim, such as that of a call that was not allowed. */
+  release(connection: GrpcConnection): void {
+    this.#claims -= 1;
+    connection.claims -= 1;
+    this.#released();
+  }
+
+  /** Opens a reservation in the claimed room and returns its id. */
+  open({ ttlMs, allowed, reserved, tool, connection }: OpenedReservation): string {
+    allowed.expireAfter(ttlMs ?? MAX_TTL_MS);
+    const opened: Reservation = {
+      at: 0,
+      place: 0,
+      allowed,
+      reserved,
+      tool,
+      connection,
+      ttlTimer: undefined,
+    };
+    opened.at = this.#slots.take(opened);
+    if (ttlMs === undefined) opened.connection.bound.add(opened);
+    else opened.ttlTimer = this.#expireAfter(ttlMs, opened);
+    return this.#slots.idOf(opened.at);
+  }
+
+  /** The reservation with this id; undefined if it is unknown or forgotten. */
+  find(id: string): FoundReservation | undefined {
+    const at = this.#slots.find(id);
+    if (at === undefined) return undefined;
+    const reservation = this.#slots.openAt(at);
+    return reservation === undefined
+      ? { kind: 'ended', ending: this.#slots.endingAt(at) }
+      : { kind: 'open', reservation };
+  }
+
+  /** Restarts the ttl with this length. False if the reservation is bound to its connection. */
+  renew(reservation: Reservation, ttlMs: number): boolean {
+    if (reservation.ttlTimer === undefined) return false;
+    clearTimeout(reservation.ttlTimer);
+    reservation.ttlTimer = this.#expireAfter(ttlMs, reservation);
+    reservation.allowed.expireAfter(ttlMs);
+    return true;
+  }
+
+  /** Ends an open reservation with the usage that its client reported. */
+  settle(reservation: Reservation, use: ReportedUse): void {
+    this.#end(reservation, Ending.SETTLED, use);
+  }
+
+  /** Ends the reservations that are bound to a closed connection. */
+  connectionClosed({ bound }: GrpcConnection): void {
+    for (const reservation of bound.all())
+      this.#end(reservation, Ending.CONNECTION_CLOSED, asReserved(reservation, 'client-abort'));
+  }
+
+  /** Ends all reservations that are still open. */
+  stop(): void {
+    for (const reservation of this.#slots.open())
+      this.#end(reservation, Ending.STOPPED, asReserved(reservation, 'shutdown'));
+  }
+
+  #expireAfter(ttlMs: number, reservation: Reservation): NodeJS.Timeout {
+    const expire = (): void =>
+      this.#end(reservation, Ending.EXPIRED, asReserved(reservation, 'client-abort'));
+    return setTimeout(expire, ttlMs).unref();
+  }
+
+  #end(reservation: Reservation, ending: Ending, use: ReportedUse): void {
+    const { connection, ttlTimer, allowed } = reservation;
+    this.#slots.end(reservation.at, ending);
+    if (ttlTimer === undefined) connection.bound.remove(reservation);
+    else clearTimeout(ttlTimer);
+    this.release(connection);
+    allowed.settle({ ...use, status: 0, failure: undefined, estimateError: undefined });
+  }
+}
+
+/** Random numbers are fetched in batches, because one system call each would be the largest cost. */
+const POOL_NUMBERS = 1_024;
+
+const SLOT_LENGTH = 4;
+const SECRET_LENGTH = 6;
+const ID_LENGTH = SLOT_LENGTH + 2 * SECRET_LENGTH;
+const SECRET_MASK = 2 ** 30 - 1;
+const PAIR_MASK = 1_023;
+
+// The slots that hold reservations, and their ids. An id has 20 bits of slot and 60 random bits, so a client cannot
+// guess another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
+// generation and slow the garbage collector.
+
+/** Open reservations by slot, and how each slot's last reservation ended. At most 2^20 slots. */
+class ReservationSlots<Reservation, Ending extends number> {
+  readonly #open: (Reservation | undefined)[];
+  readonly #secrets: Int32Array;
+  readonly #endings: Uint8Array;
+  readonly #pool = new Int32Array(POOL_NUMBERS);
+  #pooled = 0;
+  #next = 0;
+
+  /** Give more slots than may be open at once. The surplus determines how long ended reservations are remembered. */
+  constructor(slots: number) {
+    this.#open = new Array<Reservation | undefined>(slots).fill(undefined);
+    this.#secrets = new Int32Array(2 * slots);
+    this.#endings = new Uint8Array(slots);
+  }
+
+  /** Takes the next free slot for a reservation, and forgets the ended one that was there. */
+  take(reservation: Reservation): number {
+    // Most slots are free, so the search is short.
+    while (this.#open[this.#next] !== undefined) this.#next = (this.#next + 1) % this.#open.length;
+    const slot = this.#next;
+    this.#next = (slot + 1) % this.#open.length;
+    this.#open[slot] = reservation;
+    this.#secrets[2 * slot] = this.#random();
+    this.#secrets[2 * slot + 1] = this.#random();
+    return slot;
+  }
+
+  /** The id of the reservation in this slot: 16 characters. */
+  idOf(slot: number): string {
+    const high = this.#secrets[2 * slot] as number;
+    const low = this.#secrets[2 * slot + 1] as number;
+    return pair(slot >> 10) + pair(slot) + triple(high) + triple(low);
+  }
+
+  /** The slot that an id names. Undefined for any other text, and for a forgotten reservation. */
+  find(id: string): number | undefined {
+    if (id.length !== ID_LENGTH) return undefined;
+    const slot = fromBase32(id, 0, SLOT_LENGTH);
+    const middle = SLOT_LENGTH + SECRET_LENGTH;
+    const isKnown =
+      this.#secrets[2 * slot] === fromBase32(id, SLOT_LENGTH, middle) &&
+      this.#secrets[2 * slot + 1] === fromBase32(id, middle, ID_LENGTH) &&
+      (this.#open[slot] !== undefined || this.#endings[slot] !== 0);
+    return isKnown ? slot : undefined;
+  }
+
+  /** The reservation in a slot; undefined if it has ended. */
+  openAt(slot: number): Reservation | undefined {
+    return this.#open[slot];
+  }
+
+  /** How the reservation in this slot ended. */
+  endingAt(slot: number): Ending {
+    return this.#endings[slot] as Ending; // Written by `end` alone.
+  }
+
+  /** Marks the reservation in this slot as ended. `ending` is a number from 1 to 255. */
+  end(slot: number, ending: Ending): void {
+    this.#open[slot] = undefined;
+    this.#endings[slot] = ending;
+  }
+
+  /** All open reservations. */
+  open(): Reservation[] {
+    return this.#open.filter((reservation) => reservation !== undefined);
+  }
+
+  #random(): number {
+    if (this.#pooled === 0) {
+      randomFillSync(this.#pool);
+      this.#pooled = POOL_NUMBERS;
+    }
+    this.#pooled -= 1;
+    return (this.#pool[this.#pooled] as number) & SECRET_MASK;
+  }
+}
+
+function pair(bits: number): string {
+  return PAIRS[bits & PAIR_MASK] as string; // There is one for every ten bits.
+}
+
+function triple(bits: number): string {
+  return pair(bits >> 20) + pair(bits >> 10) + pair(bits);
+}

@@ -1,0 +1,35 @@
+// A reservation that a gRPC client holds.
+
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { OpenCall, OpenCalls } from '../../call/open-calls.ts';
+import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
+
+/** What a call was charged before it ran. Each amount is undefined if the caller did not declare it. */
+export type ReservedAmounts = {
+  readonly inputTokens: number | undefined;
+  readonly outputTokens: number | undefined;
+  readonly costMicros: number | undefined;
+};
+
+/** The state of an allowed call. `place` is its index among the reservations bound to its connection. */
+export type Reservation = OpenCall & {
+  /** Its slot among all reservations. */
+  at: number;
+  readonly allowed: AllowedCall;
+  readonly reserved: ReservedAmounts;
+  /** For a tool call: the meter that is given its run time. */
+  readonly tool: MeteredTool | undefined;
+  readonly connection: GrpcConnection;
+  /** Undefined: it ends with its connection. */
+  ttlTimer: NodeJS.Timeout | undefined;
+};
+
+/** One client connection and its reservations. */
+export type GrpcConnection = {
+  readonly id: number;
+  isOpen: boolean;
+  /** The number of its open reservations and undecided calls. */
+  claims: number;
+  /** The reservations that end when it closes. */
+  readonly bound: OpenCalls<Reservation>;
+};

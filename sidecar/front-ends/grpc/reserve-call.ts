@@ -1,0 +1,108 @@
+// Handles one Reserve RPC, from its request to its response.
+
+import type { sendUnaryData } from '@grpc/grpc-js';
+import type { Call } from '../../../core/call/call.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { ReserveRequest, ReserveResponse } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { Admission, type AdmissionContext } from '../../call/admission.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import { holdBoundMs, personWaitBoundMs } from '../../call/deadline.ts';
+import type { CallerConnection, RepeatableCall } from '../../call/denied-callers.ts';
+import type { RecordedDenial } from '../../call/deny.ts';
+import type { RequestedCall } from './call-request.ts';
+import type { GrpcContext } from './grpc-context.ts';
+import { toGrpcDenial } from './grpc-denial.ts';
+import type { GrpcConnection } from './reservation.ts';
+import type { ReservationRegistry } from './reservation-registry.ts';
+import { toStandingMessage } from './standing-message.ts';
+
+/** The dependencies of a Reserve. */
+export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };
+
+/** A parsed request, and the callback for its response. */
+type ReserveArguments = {
+  readonly connection: GrpcConnection;
+  readonly request: ReserveRequest;
+  readonly requested: RequestedCall;
+  /** The deadline in wall-clock milliseconds; Infinity if there is none. */
+  readonly deadlineMs: number;
+  /** How often the gRPC library itself has sent this call before. */
+  libraryRetries(): number;
+  /** Calls `listener` when the caller cancels or disconnects. */
+  onCancelled(listener: () => void): void;
+  readonly reply: sendUnaryData<ReserveResponse>;
+};
+
+/** Decides a call that has claimed room for a reservation, and responds at once or after a hold. */
+export function reserveCall(context: ReserveContext, given: ReserveArguments): void {
+  const { requested, connection, request, deadlineMs } = given;
+  const { call, cost, metering } = requested;
+  const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
+  const timeoutMs = deadlineMs - context.clock.wallMs();
+  const askedMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
+  const wanted = {
+    call,
+    cost,
+    metering,
+    toRepeatable: () => repeatableOf(call, connection, request.attempt),
+    maxHoldMs: Math.min(askedMs, holdBoundMs(timeoutMs)),
+    personWaitMs: hasDeadline ? Math.min(askedMs, personWaitBoundMs(timeoutMs)) : undefined,
+    isPatient: hasDeadline,
+    isHeldFirst: hasDeadline,
+  };
+  const admission = new Admission(context);
+  admission.submit({
+    requests: [wanted],
+    decided: (result) => {
+      if (result.kind === 'denied') sendDenial(context, given, result.recorded);
+      else for (const allowed of result.allowed) sendAllowed(context, given, allowed);
+    },
+  });
+  if (!admission.isHeld) return;
+  given.onCancelled(() => {
+    if (admission.isHeld) context.reservations.release(connection);
+    admission.abandon();
+  });
+}
+
+function sendAllowed(context: ReserveContext, given: ReserveArguments, allowed: AllowedCall): void {
+  const { reservations, governor } = context;
+  const { connection, request, requested, reply } = given;
+  if (!connection.isOpen) {
+    reservations.release(connection);
+    allowed.abandon();
+    return;
+  }
+  const { reserved, tool } = requested;
+  const reservationId = reservations.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
+  const tightest = governor.views.tightest(allowed.chain);
+  const response: ReserveResponse = {
+    $typeName: 'flyball.v1.ReserveResponse',
+    reservationId,
+    decisionId: allowed.id,
+    heldMs: allowed.decided.waited.heldMs,
+  };
+  if (tightest !== undefined) response.tightest = toStandingMessage(tightest.standing);
+  reply(null, response);
+  allowed.record();
+}
+
+function sendDenial(context: ReserveContext, given: ReserveArguments, recorded: RecordedDenial): void {
+  context.reservations.release(given.connection);
+  const remainingMs = given.deadlineMs - context.clock.wallMs();
+  const attempt = 1 + Math.max(given.request.attempt ?? 0, given.libraryRetries());
+  given.reply(toGrpcDenial(recorded.denial, { decisionId: recorded.decisionId, attempt, remainingMs }));
+}
+
+/** The parts of a call by which a retry from the same caller is recognised. */
+export function repeatableOf(
+  call: Call,
+  connection: CallerConnection,
+  repeats: number | undefined,
+): RepeatableCall {
+  const { kind, agent, user, session, tool, model, upstream, inputTokens, maxOutputTokens } = call;
+  const digest = hashString(
+    [kind, agent, user, session, tool, model, upstream, inputTokens, maxOutputTokens].join('\n'),
+  );
+  return { digest, connection, repeats };
+}

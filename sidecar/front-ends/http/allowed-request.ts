@@ -1,0 +1,99 @@
+// Prepares an allowed request for forwarding: applies the output cap, requests usage in a stream, and chooses the
+// reader of the answer.
+
+import { METERED_UNITS } from '../../../core/call/unit.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import { CLIENT_LIMITS } from '../../identity/header-roles.ts';
+import { readServedHeaders } from '../../protocol/served-usage.ts';
+import { NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { idleTimeoutMs } from './caller.ts';
+import { planCapEdits } from './cap-edits.ts';
+import { restoreKey } from './client-limits.ts';
+import { ForwardedCall } from './forwarded-call.ts';
+import { Forwarding } from './forwarding.ts';
+import { withForwarded } from './header-pass.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { AllowedRequest, MeteredRequest } from './read-request.ts';
+import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
+
+/** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
+export function createForwarding(
+  context: ProxyContext,
+  proxied: ProxiedRequest,
+  { read, calls, result, begin, toDenialResponse }: AllowedRequest,
+): Forwarding {
+  const {
+    messages,
+    upstream,
+    target,
+    headers,
+    caller: { trace },
+  } = proxied;
+  const { facts, endpoint, job } = read;
+  const { allowed, decisionId } = result;
+  const cap = planCapEdits(facts, allowed, upstream, context.rejectedEdits);
+  const keyPlace = headers.single.get(CLIENT_LIMITS);
+  if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
+  const isTraced = trace !== undefined && allowed.length > 0;
+  const sent = {
+    headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
+    body: facts.body,
+    splices: cap.splices,
+    idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
+  };
+  const request = toUpstreamRequest(messages, upstream, target, sent);
+  const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
+  const { trial } = cap;
+  return new Forwarding(context, {
+    messages,
+    upstream,
+    target,
+    request,
+    toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
+    trial: trial && {
+      toRequest: (plain, asksForUsage) =>
+        withSplices(plain, sent, asksForUsage && splice ? [trial.splice, splice] : [trial.splice]),
+      onRejected: trial.onRejected,
+    },
+    relay: proxied.toolMessage?.toRelay?.(allowed[0]?.call),
+    onData: proxied.toolMessage?.onData,
+    decisionId,
+    // `allowed` and `calls` have the same order.
+    calls: allowed.map(
+      (call, at) =>
+        new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap.imposed?.all, cap.mostTokens),
+    ),
+    modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
+    outputCap: cap.imposed?.each,
+    isBackground: facts.background,
+    showsLimits: keyPlace !== undefined,
+    createReader: (head, usageSpliced) => {
+      const asked = { stream: facts.stream, usageSpliced, answers: facts.answers };
+      const reader = endpoint?.createUsageReader(asked, head);
+      if (reader === undefined || job === undefined) return reader;
+      return context.jobs.watch(job, reader, readServedHeaders(head.fields ?? NO_FIELDS));
+    },
+    begin,
+    toDenialResponse,
+  });
+}
+
+/**
+ * Whether a stream is asked to report its usage: a limit counts tokens or dollars, or a payer's may, or the upstream is
+ * a model server that is known to accept the option. An upstream that has rejected it is not asked again.
+ */
+export function needsUsage(
+  context: ProxyContext,
+  upstream: Upstream,
+  allowed: readonly AllowedCall[],
+): boolean {
+  if (context.rejectedEdits.usageOption.has(upstream.paths)) return false;
+  if (upstream.seller?.billing === 'time') return true;
+  return allowed.some(
+    ({ chain, call }) =>
+      call.delegation !== undefined ||
+      (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
+  );
+}

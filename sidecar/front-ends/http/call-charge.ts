@@ -1,0 +1,145 @@
+// Works out what a call is charged when it ends, from what its HTTP exchange has shown.
+
+import { isPlausible } from '../../../core/call/plausible-usage.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import type { CallEnding } from '../../../core/decide/settlement.ts';
+import type { Reason } from '../../../core/denial/denial.ts';
+import type { CallOutcome } from '../../call/call-observer.ts';
+import type { EstimateError, MeteredModelCall, MeteredUse } from '../../protocol/meter/meter.ts';
+import type { UsageReader } from '../../protocol/protocol.ts';
+import type { ServedByHeaders } from '../../protocol/served-usage.ts';
+
+/** Why the upstream failed, and the status that the caller got. */
+export type UpstreamFailure = { readonly reason: Reason; readonly status: number };
+
+/** What is known about a call when it ends. */
+export type EndedCall = {
+  readonly outcome: CallOutcome;
+  /** The request was written to a connection, so the upstream may have seen it. */
+  readonly wasSent: boolean;
+  /** The HTTP status from the upstream; 0 if there was no response. */
+  readonly status: number;
+  /** Undefined for calls that are only counted. */
+  readonly metered: MeteredModelCall | undefined;
+  /** How long the tool ran; undefined if this is not a tool call, or its server did not run it. */
+  readonly ranMs: number | undefined;
+  /** Undefined if there was no answer, or the answer is not parsed. */
+  readonly reader: UsageReader | undefined;
+  /** The model and tier that the headers of the answer name. */
+  readonly served?: ServedByHeaders | undefined;
+  /** The request asked the provider to keep running even if the connection closes. */
+  readonly isBackground: boolean;
+  readonly failure?: UpstreamFailure | undefined;
+  /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
+  readonly outputCap?: number | undefined;
+  /** The most output tokens of the call, by a cap that its server obeys; undefined if there is none. */
+  readonly mostOutput?: number | undefined;
+};
+
+/** What a call is charged, and whether that is an estimate. */
+export type CallCharge = {
+  /** Undefined if the call is charged as reserved. */
+  readonly ending: CallEnding | undefined;
+  readonly metered: MeteredUse | undefined;
+  readonly estimated: boolean;
+  readonly error: EstimateError | undefined;
+  /** The answer reached the output cap that the sidecar imposed. */
+  readonly isCut: boolean;
+};
+
+/** Statuses of a gateway timeout: 504 (RFC 9110, section 15.6.5) and Cloudflare's 524. */
+const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524]);
+
+const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+
+/**
+ * Returns what a call is charged.
+ * - Never sent, or redirected: nothing.
+ * - A tool call: the call and the time that it ran.
+ * - A call that is only counted: the request.
+ * - The provider's usage report is complete: the reported usage.
+ * - The report is incomplete: the reported input, and the larger of the reported output and the output seen.
+ * - An upstream error before any output, a success without an answer, or a connection that broke before the answer: the
+ *   request, but no tokens.
+ * - A successful answer that cannot be parsed, or a background call without usage: as reserved.
+ * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
+ *   working all that time.
+ *
+ * An estimate of the output exceeds `mostOutput` only if the answer is too long for it.
+ */
+export function chargeOf(ended: EndedCall): CallCharge {
+  const { metered, ranMs, reader, outputCap = Number.POSITIVE_INFINITY } = ended;
+  if (isUnsentOrRedirected(ended)) return exact({ kind: 'unsent' });
+  if (ranMs !== undefined) return exact({ kind: 'ran', ranMs });
+  if (metered === undefined) return exact({ kind: 'counted' });
+  const usage = usageOf(ended);
+  const isCut = (usage?.outputTokens ?? 0) >= outputCap;
+  if (usage !== undefined && usage.summedChoices !== 'some' && isFinal(ended)) {
+    const { use, error } = metered.reported(usage, isCut);
+    return { ending: toEnding(use), metered: use, estimated: false, error, isCut };
+  }
+  if (usage === undefined && hasFailed(ended)) return exact({ kind: 'failed' });
+  const use = metered.guessed(reader?.outputBytes ?? 0, usage, ended.mostOutput);
+  return {
+    ending: staysAsReserved(ended) ? undefined : toEnding(use),
+    metered: use,
+    estimated: !(metered.isExact && isSuccess(ended.status)),
+    error: undefined,
+    isCut,
+  };
+}
+
+/** A report that cannot be true counts as none. */
+function usageOf({ reader, served }: EndedCall): Usage | undefined {
+  const usage = reader?.usage();
+  if (usage === undefined || !isPlausible(usage)) return undefined;
+  return served === undefined ? usage : { ...usage, ...served };
+}
+
+/** Whether the reported usage is final. */
+function isFinal({ outcome, reader }: EndedCall): boolean {
+  if (reader?.job?.isOver || reader?.ending === 'whole') return true;
+  // Gemini reports the input in each chunk, but the output only in the last one, which may be missing.
+  const lacksOutput = reader !== undefined && reader.outputBytes > 0 && reader.usage()?.outputTokens === 0;
+  return outcome === 'complete' && reader?.ending !== 'failed' && !lacksOutput;
+}
+
+/** Whether the upstream failed without generating anything. */
+function hasFailed({ outcome, status, reader, failure, isBackground }: EndedCall): boolean {
+  if (failure?.reason === 'UPSTREAM_TIMEOUT' || GATEWAY_TIMEOUTS.has(status)) return false;
+  if (status >= 400 || (status === 0 && outcome === 'upstream-failed')) return true;
+  if (outcome === 'complete' && reader?.isBlank === true && !isBackground) return true;
+  return reader?.ending === 'failed' && reader.outputBytes === 0;
+}
+
+/**
+ * Whether the call was never sent, or was redirected. A tool that responds with 301 to 303 has already run: its client
+ * only fetches the result from the new location.
+ */
+function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
+  if (!wasSent) return true;
+  return ranMs === undefined ? isRedirect(status) : status === 307 || status === 308;
+}
+
+function staysAsReserved(ended: EndedCall): boolean {
+  const { outcome, status, reader, isBackground } = ended;
+  if (isBackground && usageOf(ended) === undefined) return true;
+  return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
+}
+
+function isSuccess(status: number): boolean {
+  return status >= 200 && status < 300;
+}
+
+function toEnding({ tokens, spendMicros }: MeteredUse): CallEnding {
+  return { kind: 'used', tokens, spendMicros };
+}
+
+function exact(ending: CallEnding): CallCharge {
+  return { ending, metered: undefined, estimated: false, error: undefined, isCut: false };
+}
+
+/** Whether the status is a redirect. */
+export function isRedirect(status: number): boolean {
+  return REDIRECT_STATUSES.has(status);
+}

@@ -1,0 +1,250 @@
+// Finds out who makes a request, and for whom. Also reads the client's timeout and retry count from its headers.
+
+import { type Client, clientOfCall, OPENCLAW } from '../../../common/agent-env/clients.ts';
+import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import type { Delegation } from '../../../core/call/delegation.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { CallContext } from '../../call/call-context.ts';
+import type { CallRequest } from '../../call/call-request.ts';
+import type { CallTrace } from '../../call/call-tracing.ts';
+import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../../call/deadline.ts';
+import { identityInvalid, malformed } from '../../call/denials.ts';
+import { CLIENT_HEADER, type HeaderRoles } from '../../identity/header-roles.ts';
+import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
+import { proveUser } from '../../identity/prove-user.ts';
+import type { SubagentTree } from '../../identity/subagent-tree.ts';
+import type { UserTokens } from '../../identity/user-tokens.ts';
+import type { CallFacts, Service } from '../../protocol/protocol.ts';
+import { sessionOf } from '../../protocol/session.ts';
+import { type OpenClawCall, readOpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
+import type { RequestHead } from '../../transport/http1/head.ts';
+import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
+
+const NO_TOOLS: readonly string[] = [];
+
+/** The facts of a call whose body is not read. */
+export const NO_FACTS: CallFacts = {
+  kind: 'HTTP',
+  model: '',
+  tools: NO_TOOLS,
+  args: undefined,
+  user: undefined,
+  session: undefined,
+  maxOutputTokens: undefined,
+  features: undefined,
+};
+
+/** Where a request goes, as far as it is known. */
+type CalledTarget = Pick<Call, 'upstream' | 'method' | 'path'> & {
+  readonly service: Pick<Service, 'sessionNames'>;
+};
+
+/** What is known about a request apart from its headers. */
+type RequestContent = {
+  readonly facts: CallFacts;
+  /** True for a paid route whose model and cost cannot be read. */
+  readonly isUnreadable?: boolean;
+  /** Estimated input; 0 for requests whose body is not read. */
+  readonly inputTokens?: number;
+};
+
+/**
+ * Finds the agents that a request is made for, from its baggage. Calls `found` once, synchronously if possible. With a
+ * denial, the request must not be made.
+ */
+export type FindDelegation = (
+  baggage: string,
+  found: (delegation: Delegation | undefined, denial?: Denial) => void,
+) => void;
+
+/** What the callers of one port are recognized by. */
+export type CallerSources = {
+  readonly userTokens: UserTokens;
+  readonly headerRoles: HeaderRoles;
+  readonly families: SubagentTree;
+  readonly findDelegation: FindDelegation | undefined;
+  /** Receives the `User-Agent` of each request. */
+  readonly clientSeen?: ((userAgent: string | undefined) => void) | undefined;
+};
+
+type CallerContext = Pick<CallContext, 'workload' | 'governor'> & { readonly callers: CallerSources };
+
+/** The agent and the run that the address of a request names. */
+type NamedCaller = { readonly agent?: string | undefined; readonly run?: string | undefined };
+
+/** The caller of one request. Exchanges, sockets and tunnels all begin with its `verify`. */
+export class RequestCaller {
+  /** The headers as the client sent them. */
+  readonly headers: RequestHeaders;
+  /** Undefined unless the request is sampled for tracing. */
+  trace: CallTrace | undefined;
+  /** Set once a body has shown that OpenClaw calls. The later calls on a WebSocket need not show it again. */
+  openClaw: OpenClawCall | undefined;
+  readonly #context: CallerContext;
+  readonly #named: NamedCaller;
+  #verifiedUser: string | undefined;
+  #delegation: Delegation | undefined;
+
+  constructor(context: CallerContext, { fields }: Pick<RequestHead, 'fields'>, named: NamedCaller) {
+    this.#context = context;
+    this.#named = named;
+    this.headers = readRequestHeaders(fields, context.callers.headerRoles, context.callers.userTokens.header);
+  }
+
+  get agent(): string {
+    return this.#named.agent ?? this.#context.workload.agent;
+  }
+
+  /** The calling program, if it needs special handling. */
+  get client(): Client | undefined {
+    return this.openClaw ? OPENCLAW : clientOfCall(this.headers.single.get(CLIENT_HEADER));
+  }
+
+  /**
+   * Finds out for which user and for which calling agents the request is made. Calls `done` once, when the limits of
+   * those agents are active. That is at once, unless a new token must be verified or the control plane asked. The
+   * client may have disconnected meanwhile. With a denial, the request must not be made.
+   */
+  verify(done: (denial?: Denial) => void): void {
+    const { userTokens, findDelegation } = this.#context.callers;
+    const { repeated, single } = this.headers;
+    if (repeated !== undefined) {
+      const detail = `The header ${repeated.name} must be sent once.`;
+      done(repeated.role === 'identity' ? identityInvalid(detail) : malformed(detail));
+      return;
+    }
+    proveUser(userTokens, single, (proof) => {
+      if (proof.kind === 'verified') this.#verifiedUser = proof.user;
+      const baggage = single.get('baggage');
+      if (proof.kind === 'refused') done(identityInvalid(proof.detail));
+      else if (baggage === undefined || findDelegation === undefined) done();
+      else
+        findDelegation(baggage, (delegation, denial) => {
+          this.#delegation = delegation;
+          if (delegation !== undefined) this.#context.governor.activatePayers(delegation);
+          done(denial);
+        });
+    });
+  }
+
+  /** Looks in the body of a call for a client that its headers do not show. */
+  recognize(request: Parameters<typeof readOpenClawCall>[1]): void {
+    const found = readOpenClawCall(this.headers.single.get(CLIENT_HEADER), request);
+    if (found !== undefined) this.openClaw = { ...found, session: found.session ?? this.openClaw?.session };
+  }
+
+  /**
+   * Builds a call, with every attribute sanitized. User and session come from headers or from the protocol's own body
+   * fields.
+   */
+  identify({ upstream, service, method, path }: CalledTarget, content: RequestContent): Call {
+    const { facts, isUnreadable, inputTokens = 0 } = content;
+    const { workload, callers } = this.#context;
+    const { agent, run } = this.#named;
+    const headers = this.headers.single;
+    const delegation = this.#delegation;
+    const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
+    const caller = agentOf(workload, agent);
+    const { user, userVerified } = userOf(workload, {
+      verifiedUser: this.#verifiedUser,
+      said: headers.get('flyball-user') ?? facts.user,
+    });
+    // Not the payer's own session, whose slots the payer may fill with its messages.
+    const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
+    const said = sessionOf(service.sessionNames, headers, facts.session);
+    const named = cleanId(said ?? served ?? this.openClaw?.session ?? run ?? workload.pod);
+    const member = callers.families.memberOf(caller.agent, named, headers);
+    const call: Call = {
+      kind: facts.kind,
+      tenant: workload.tenant,
+      agent: caller.agent,
+      agentListed: caller.agentListed,
+      user,
+      userVerified,
+      session: member?.session ?? named,
+      run,
+      subagent: member?.subagent,
+      delegation,
+      tool: tools[0] ?? UNKNOWN,
+      toolNames: tools,
+      pathTool: facts.pathTool,
+      model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
+      upstream,
+      pod: workload.pod,
+      method,
+      path,
+      inputTokens,
+      maxOutputTokens: facts.maxOutputTokens ?? 0,
+      args: facts.args,
+    };
+    return this.trace === undefined ? call : { ...call, trace: this.trace };
+  }
+}
+
+/** The client's timeout in milliseconds; Infinity if its headers state none. */
+export function clientTimeoutMs(
+  { timeoutHeaders }: Pick<Service, 'timeoutHeaders'>,
+  headers: ReadonlyMap<string, string>,
+): number {
+  const name = timeoutHeaders.find((each) => headers.has(each)) ?? '';
+  const seconds = Number(headers.get(name) ?? Number.NaN);
+  return seconds > 0 ? seconds * 1_000 : Number.POSITIVE_INFINITY;
+}
+
+/**
+ * Node's `fetch` times out after this long without a response, whatever timeout an SDK announces. Python has no such
+ * limit.
+ */
+const FETCH_TIMEOUT_MS = 300_000;
+
+/** How long a call may be held. */
+export type HoldTerms = Pick<
+  CallRequest,
+  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'personWaitMs'
+>;
+
+/** The client's announced timeout decides, or else the table of known clients. */
+export function holdOf(
+  service: Pick<Service, 'timeoutHeaders'>,
+  headers: ReadonlyMap<string, string>,
+): HoldTerms {
+  const announcedMs = clientTimeoutMs(service, headers);
+  const userAgent = headers.get(CLIENT_HEADER);
+  if (announcedMs < Number.POSITIVE_INFINITY) {
+    const isCutShort = announcedMs > FETCH_TIMEOUT_MS && !/python/i.test(userAgent ?? '');
+    const personWaitMs = personWaitBoundMs(isCutShort ? FETCH_TIMEOUT_MS : announcedMs);
+    return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true, personWaitMs };
+  }
+  const { holdMs, isHeldFirst } = clientOfCall(userAgent) ?? {};
+  const isPatient = holdMs !== undefined;
+  const personWaitMs = isPatient ? personWaitBoundMs(FETCH_TIMEOUT_MS) : undefined;
+  return { maxHoldMs: MAX_HOLD_MS, isPatient, isHeldFirst, patienceMs: holdMs, personWaitMs };
+}
+
+/** The idle timeout for an upstream if the client announces no timeout. */
+export const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
+const MAX_IDLE_TIMEOUT_MS = 24 * 60 * 60_000;
+
+/**
+ * How long an upstream may take to start its response, or pause within it, in milliseconds. This is the client's
+ * timeout, but at least the default. A client with a shorter timeout disconnects by itself, and its timeout may cover
+ * only the start of the response.
+ */
+export function idleTimeoutMs(
+  service: Pick<Service, 'timeoutHeaders'>,
+  headers: ReadonlyMap<string, string>,
+): number {
+  const timeoutMs = clientTimeoutMs(service, headers);
+  return timeoutMs === Number.POSITIVE_INFINITY
+    ? DEFAULT_IDLE_TIMEOUT_MS
+    : Math.min(Math.max(timeoutMs, DEFAULT_IDLE_TIMEOUT_MS), MAX_IDLE_TIMEOUT_MS);
+}
+
+/** The retry count that the SDK sends; undefined if it sends none. */
+export function retryCountOf(
+  { retryCountHeader }: Pick<Service, 'retryCountHeader'>,
+  headers: ReadonlyMap<string, string>,
+): number | undefined {
+  const repeats = Number.parseInt(headers.get(retryCountHeader) ?? '', 10);
+  return repeats >= 0 ? repeats : undefined;
+}

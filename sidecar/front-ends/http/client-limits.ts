@@ -1,0 +1,42 @@
+// Supports `flyball run --client-limits`, in which Claude Code displays limits itself. Claude Code then treats the
+// sidecar as a gateway and sends its key as a bearer token. It reads the limit's usage from the headers that Anthropic
+// sends for subscriptions.
+
+import { isAdded } from '../../../core/adaptive/added-rules.ts';
+import type { Standing } from '../../../core/view/standing.ts';
+
+/** Percentages at which the client shows a notice. The highest one that is reached applies. */
+const THRESHOLDS = [75, 95] as const;
+
+const PREFIX = 'anthropic-ratelimit-';
+
+/** Moves the key back into the header that the upstream expects. `headers` alternates names and values. */
+export function restoreKey(headers: string[], place: string): void {
+  if (place !== 'x-api-key') return;
+  const at = headers.findIndex((name, index) => index % 2 === 0 && name.toLowerCase() === 'authorization');
+  const token = /^Bearer (.+)$/i.exec(headers[at + 1] ?? '')?.[1];
+  if (at < 0 || token === undefined) return;
+  const hasKey = headers.some((name, index) => index % 2 === 0 && name.toLowerCase() === place);
+  headers.splice(at, 2, ...(hasKey ? [] : [place, token]));
+}
+
+/**
+ * Reports the usage of the tightest limit. Removes the headers about the provider account's limits, which are not the
+ * user's.
+ */
+export function showLimits(headers: string[], standings: readonly Standing[], wallClockMs: number): void {
+  const enforced = standings.filter(({ rule }) => !rule.shadow && !isAdded(rule.limit));
+  const [first, ...others] = enforced;
+  if (first === undefined) return;
+  for (let at = headers.length - 2; at >= 0; at -= 2)
+    if (headers[at]?.toLowerCase().startsWith(PREFIX)) headers.splice(at, 2);
+  const { usedPercent, resetMs } = others.reduce((a, b) => (b.usedPercent > a.usedPercent ? b : a), first);
+  const threshold = THRESHOLDS.findLast((percent) => usedPercent >= percent);
+  const unified = `${PREFIX}unified`;
+  headers.push(`${unified}-status`, threshold === undefined ? 'allowed' : 'allowed_warning');
+  headers.push(`${unified}-overage-utilization`, String(usedPercent / 100));
+  if (threshold !== undefined)
+    headers.push(`${unified}-overage-surpassed-threshold`, String(threshold / 100));
+  if (Number.isFinite(resetMs))
+    headers.push(`${unified}-overage-reset`, String(Math.ceil((wallClockMs + resetMs) / 1_000)));
+}

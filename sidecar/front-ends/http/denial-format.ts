@@ -1,0 +1,45 @@
+// Chooses the error format for a request that is denied before its upstream is known: an incomplete base URL, a wrong
+// Host, a shutdown. SDKs display an error only if it has their own API's format.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import * as http from '../../protocol/http/denial-response.ts';
+import type { HttpResponse, Protocol } from '../../protocol/protocol.ts';
+import { routeOf } from '../../protocol/route.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+
+/**
+ * Returns the function that renders the denial. `url` may be any text. The first match decides the format:
+ * - the upstream that the path starts with (`/openai/...`, `/@agent/openai/...`, `/upstream/openai/...`)
+ * - the API that has a model call at this path (`POST /v1/messages`)
+ * - problem details
+ */
+export function denialFormatOf(
+  upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,
+  method: string,
+  url: string,
+): Protocol['toDenialResponse'] {
+  const path = url.split('?', 1)[0] ?? '';
+  const [, name = '', below = ''] =
+    /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)(.*)/.exec(path) ?? [];
+  const named = upstreams.get(name)?.service.protocol;
+  if (named !== undefined)
+    return (denial, context) => named.toDenialResponse(denial, { ...context, path: below });
+  for (const { service } of upstreams.values()) {
+    const { kind } = routeOf(service, method, path);
+    if (kind === 'metered' || kind === 'late')
+      return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
+  }
+  return http.toDenialResponse;
+}
+
+/** The same for a relay in front of a sidecar. It records no decision, so its response has no id of one. */
+export function toRelayDenial(
+  upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,
+  method: string,
+  url: string,
+  denial: Denial,
+): HttpResponse {
+  const render = denialFormatOf(upstreams, method, url);
+  const answer = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
+  return { ...answer, headers: answer.headers.filter(([name]) => name !== 'flyball-decision') };
+}

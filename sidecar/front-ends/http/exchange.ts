@@ -1,0 +1,317 @@
+// One request on its way through the sidecar. Start here to follow a call.
+//
+// The methods of `Exchange` are in the order in which a request passes them:
+// 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` finds out what the path means.
+// 2. Read the body: `#readToolCall`, or `ModelCall` (model-call.ts). Other routes go straight to step 3.
+// 3. Decide: `#decide` estimates the cost, and submits the calls to the admission steps (../call/admission.ts).
+// 4. Respond: `#forward` sends an allowed request upstream (forwarding.ts). `#sendDenial` responds to a denied one.
+// 5. End: `#end` runs when the response closes, and releases whatever is still open.
+//
+// The methods after these handle events from outside: timers, interruptions, cancellations and shutdown.
+
+import type { Call } from '../../../core/call/call.ts';
+import { subjectOf } from '../../../core/call/subject.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { Admission } from '../../call/admission.ts';
+import { malformed } from '../../call/denials.ts';
+import { deny, type RecordedDenial } from '../../call/deny.ts';
+import type { DenialOf, OpenCall } from '../../call/open-calls.ts';
+import type { Endpoint, HttpResponse, RequestFacts } from '../../protocol/protocol.ts';
+import { InterruptibleResponse } from '../../protocol/response/interruptible-response.ts';
+import { sendResponse } from '../../protocol/response/send-response.ts';
+import { routeOf } from '../../protocol/route.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { createForwarding, needsUsage } from './allowed-request.ts';
+import type { Forwarding } from './forwarding.ts';
+import { forOtherBody } from './header-pass.ts';
+import { tooMuchHeld } from './http-denials.ts';
+import { ModelCall, type ReadExtras } from './model-call.ts';
+import { ProxiedRequest } from './proxied-request.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import { type AllowedRequest, type MeteredCalls, NOT_READ, type ReadRequest } from './read-request.ts';
+import type { RedirectTarget } from './redirects.ts';
+import type { ToolBody } from './tool-protocol.ts';
+import { type Cancellation, NO_EVENTS } from './tool-servers.ts';
+
+/** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
+const MAX_EARLY_CANCELLATIONS = 64;
+
+export class Exchange implements OpenCall {
+  place = 0;
+  /** Why the sidecar responded instead of the upstream. Set before that response is written. */
+  denial: Denial | undefined;
+  readonly #context: ProxyContext;
+  readonly #request: ProxiedRequest;
+  /** The response to the client, after all edits. */
+  readonly #response: InterruptibleResponse;
+  readonly #admission: Admission;
+  #model: ModelCall | undefined;
+  #forwarding: Forwarding | undefined;
+  /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
+  #earlyCancellations: Cancellation[] | undefined;
+  /** Undefined unless the body is counted in `HeldBodies`. */
+  #uncountBody: (() => void) | undefined;
+  /** Undefined once the exchange has ended. */
+  #ended: (() => void) | undefined;
+
+  constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
+    this.#context = context;
+    const response = new InterruptibleResponse(messages.response);
+    const { request, body, connection } = messages;
+    this.#response = response;
+    this.#admission = new Admission(context);
+    this.#request = new ProxiedRequest(context, { request, body, response, connection }, target, upstream);
+  }
+
+  /** The agent that makes the request. */
+  get agent(): string {
+    return this.#request.caller.agent;
+  }
+
+  get isHeld(): boolean {
+    return this.#admission.isHeld || this.#model?.isHeld === true;
+  }
+
+  /** The calls that were forwarded. Also valid after the exchange has ended. */
+  get sent(): readonly Call[] {
+    return this.#forwarding?.calls.map(({ allowed }) => allowed.call) ?? [];
+  }
+
+  // 1. Identify and route
+
+  /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
+  start(ended: () => void): void {
+    this.#ended = ended;
+    this.#request.messages.response.on('close', () => this.#end('client-abort'));
+    this.#request.caller.verify((denial) => {
+      if (denial !== undefined) this.#deny(denial);
+      else if (this.#ended !== undefined) this.#route();
+    });
+  }
+
+  #route(): void {
+    const { upstream, messages, target } = this.#request;
+    const { followed }: RedirectTarget = target;
+    if (followed !== undefined && messages.request.method === 'GET') {
+      this.#toModelCall(followed.endpoint).follow(followed);
+      return;
+    }
+    const route = routeOf(upstream.service, messages.request.method, target.path);
+    switch (route.kind) {
+      case 'invalid':
+        this.#deny(malformed(route.problem));
+        return;
+      case 'metered':
+        this.#toModelCall(route.endpoint).read();
+        return;
+      case 'late':
+        // Without the code that reads the call, its cost is unknown.
+        void route.load().then(
+          (endpoint) => this.#ended && this.#toModelCall(endpoint).read(),
+          () => this.#decide({ facts: NOT_READ, isUnreadable: true }),
+        );
+        return;
+      case 'report':
+        this.#toModelCall(route.endpoint).poll(route.id);
+        return;
+      case 'free':
+        this.#decide({ facts: NOT_READ });
+        return;
+      case 'unparsed':
+        if (route.tools === undefined) this.#decide({ facts: NOT_READ, isUnreadable: route.paid });
+        else this.#readToolCall(route.tools, route.paid);
+    }
+  }
+
+  // 2. Read the body
+
+  /** Reads a request to a tool server, and finds the tool calls in it. */
+  #readToolCall(pathNames: readonly string[], isUnreadable: boolean, earlier?: ToolBody): void {
+    const { governor, toolServers } = this.#context;
+    const { upstream } = this.#request;
+    if (isUnreadable && governor.active.seesModelTools) toolServers.warnOfUnreadModel(upstream);
+    const early: Cancellation[] = [];
+    this.#earlyCancellations = early;
+    this.#request.readTool(pathNames, earlier, ({ calls, message, denial, answer }, body) => {
+      this.#earlyCancellations = undefined;
+      if (this.#ended === undefined) return;
+      if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
+        sendResponse(this.#request.messages.response, NO_EVENTS);
+        return;
+      }
+      const names = message?.cancels;
+      if (names?.length) toolServers.cancel({ agent: this.agent, upstream, names });
+      if (denial !== undefined) this.#deny(denial);
+      else if (answer !== undefined) sendResponse(this.#request.messages.response, answer);
+      else
+        this.#decide(
+          { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable },
+          { readAgain: () => this.#readToolCall(pathNames, isUnreadable, body) },
+        );
+    });
+  }
+
+  #toModelCall(endpoint: Endpoint): ModelCall {
+    this.#model = new ModelCall(this.#context, this.#request, endpoint, {
+      decide: (read, extras) => this.#decide(read, extras),
+      deny: (denial) => this.#deny(denial),
+      fail: (denial) => {
+        const answer = this.#forwarding?.reject(denial, this.#response.hasBegun);
+        if (answer === undefined || this.#response.hasBegun) this.#response.destroy();
+        else sendResponse(this.#response, answer);
+      },
+    });
+    return this.#model;
+  }
+
+  // 3. Decide
+
+  /** Estimates the cost of the calls and submits them. They are allowed or denied at once, or after a hold. */
+  #decide(read: ReadRequest, { model, asking, keptBytes = 0, readAgain }: ReadExtras = {}): void {
+    if (this.#ended === undefined) return;
+    const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
+    const { messages, toolMessage } = this.#request;
+    const { body } = read.facts;
+    const isKnown = calls.length === 1 && (body !== undefined || messages.request.framing === 0);
+    this.#admission.submit({
+      requests: calls.map(({ request }) => request),
+      sent: isKnown
+        ? { target: messages.request.target, body: toolMessage?.hasOwnId ? undefined : body }
+        : undefined,
+      model,
+      readAgain,
+      decided: (result) => {
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else if (model?.changed === undefined) this.#forward({ read, calls }, result, asking);
+        else this.#forward(model.changed, result);
+      },
+    });
+    if (this.#admission.isHeld) this.#countBody((body?.length ?? messages.body.waitingBytes) + keptBytes);
+  }
+
+  /** Counts the body of a held request in `HeldBodies` until the request is sent, denied or abandoned. */
+  #countBody(bytes: number): void {
+    const [first] = this.#admission.calls;
+    if (first === undefined) return;
+    this.#uncountBody ??= this.#context.heldBodies.add(subjectOf(first.request.call), bytes, () => {
+      this.#uncountBody = undefined;
+      this.#admission.deny(() => tooMuchHeld(this.#request.messages.connection.id));
+    });
+  }
+
+  #endHold(): void {
+    this.#uncountBody?.();
+    this.#uncountBody = undefined;
+  }
+
+  // 4. Respond
+
+  /** Sends an allowed request to its upstream. */
+  #forward({ read, calls }: MeteredCalls, result: AllowedRequest['result'], asking?: RequestFacts): void {
+    const request = this.#request;
+    const asksForUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
+    if (asksForUsage) request.headers = forOtherBody(request.headers);
+    this.#endHold();
+    this.#model?.guardAnswer();
+    this.#forwarding = createForwarding(this.#context, request, {
+      read: asksForUsage ? { ...read, facts: asking } : read,
+      calls,
+      result,
+      begin: (status, fields, reason) => {
+        this.#model?.guardAnswer();
+        request.messages.response.begin(status, this.#admission.answered(status, fields), reason);
+        return request.messages.response;
+      },
+      toDenialResponse: (recorded) => this.#toDenialResponse(recorded),
+    });
+    this.#forwarding.start();
+  }
+
+  /** Records and sends a denial that does not come from an admission step. */
+  #deny(denial: Denial): void {
+    if (this.#ended === undefined) return;
+    this.#sendDenial(deny(this.#context, { call: this.#request.identify(), denial }));
+  }
+
+  /** Responds with a recorded denial, in the client's protocol. */
+  #sendDenial(recorded: RecordedDenial): void {
+    this.#endHold();
+    sendResponse(this.#request.messages.response, this.#toDenialResponse(recorded));
+  }
+
+  #toDenialResponse(recorded: RecordedDenial): HttpResponse {
+    this.denial = recorded.denial;
+    return this.#request.toDenialResponse(recorded);
+  }
+
+  // 5. End
+
+  /** Abandons whatever is still held, and settles what was sent. Only the first call has an effect. */
+  #end(outcome: 'client-abort' | 'shutdown'): void {
+    const ended = this.#ended;
+    this.#ended = undefined;
+    if (ended === undefined) return;
+    this.#endHold();
+    this.#admission.abandon();
+    this.#model?.close();
+    if (this.#forwarding === undefined) ended();
+    else this.#forwarding.end(outcome, ended);
+  }
+
+  // Events from outside
+
+  /** See `Forwarding.topUp`. */
+  topUp(): void {
+    this.#forwarding?.topUp();
+    this.#model?.tick();
+  }
+
+  /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
+  cancelIf(cancellation: Cancellation): void {
+    const early = this.#earlyCancellations;
+    if (early !== undefined && early.push(cancellation) > MAX_EARLY_CANCELLATIONS) early.shift();
+    if (this.#isNamedBy(cancellation)) this.#endEarly('client-abort');
+  }
+
+  #isNamedBy({ agent, upstream, names }: Cancellation): boolean {
+    const name =
+      upstream === this.#request.upstream && agent === this.agent && this.#request.toolMessage?.name;
+    return typeof name === 'string' && names.includes(name);
+  }
+
+  /** Interrupts a call in flight if it has a denial now. A call that the client runs cannot be interrupted. */
+  interrupt(denialOf: DenialOf): void {
+    const forwarding = this.#forwarding;
+    const { isStdio, declared } = this.#request.upstream;
+    if (forwarding === undefined || !this.#response.isOpen || isStdio || declared !== undefined) return;
+    const denial = this.sent.map(denialOf).find(Boolean);
+    if (denial === undefined) return;
+    const answer = forwarding.reject(denial, this.#response.hasBegun);
+    this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
+      this.#end('shutdown'),
+    );
+  }
+
+  /** Called at shutdown. Ends a stream that only listens. Other calls may still finish. */
+  drain(): void {
+    if (this.#request.toolMessage?.isListening) this.#endEarly('shutdown');
+  }
+
+  /** Ends the call at once and settles what it used. */
+  stop(): void {
+    this.#end('shutdown');
+    this.#request.messages.response.destroy();
+  }
+
+  /** Ends the response without an answer, unless the answer is already being sent. */
+  #endEarly(outcome: 'client-abort' | 'shutdown'): void {
+    if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
+    const { response } = this.#request.messages;
+    this.#end(outcome);
+    if (response.hasBegun) response.end(NO_BYTES);
+    else sendResponse(response, NO_EVENTS);
+  }
+}

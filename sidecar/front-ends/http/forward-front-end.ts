@@ -1,0 +1,31 @@
+// The interface between the HTTP port and the front ends for other hosts: ../forward-proxy/ and ../capture/.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { AgentRoster } from '../../identity/agent-roster.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { Exchange } from './exchange.ts';
+import type { ProxyContext } from './proxy-context.ts';
+
+/** A request in progress, which the HTTP port tops up, interrupts and drains. */
+export type TrackedRequest = Pick<
+  Exchange,
+  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interrupt' | 'stop'
+> &
+  Partial<Pick<Exchange, 'drain'>>;
+
+/** What the HTTP port does for such a front end. */
+export type ForwardPort = {
+  readonly context: ProxyContext;
+  readonly roster: AgentRoster;
+  /** Serves the request like one to a base URL. */
+  serve(messages: Messages, target: UpstreamTarget, upstream: Upstream): void;
+  start(request: TrackedRequest): void;
+  deny(messages: Messages, denial: Denial, agent?: string): void;
+};
+
+export interface ForwardFrontEnd {
+  /** Responds to a request for another host. Returns false, and does nothing, if it is for the sidecar itself. */
+  serve(messages: Messages, port: ForwardPort): boolean;
+}

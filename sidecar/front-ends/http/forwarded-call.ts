@@ -1,0 +1,103 @@
+// Tops up and settles one allowed call, from the usage in its answer. It keeps no bytes of the request or the answer,
+// so it can be kept after its exchange has ended.
+
+import { actualOf, timedActualOf } from '../../../core/decide/settlement.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
+import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
+import type { CallFacts } from '../../protocol/protocol.ts';
+import type { Dispatcher } from '../../transport/http1/dispatcher.ts';
+import { chargeOf, type EndedCall } from './call-charge.ts';
+
+/** How the call ended. */
+export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | 'mostOutput'>;
+
+/** The meters that estimate a call's cost and learn from its real usage. */
+export type CallMeters = {
+  /** Undefined for calls that are only counted. */
+  readonly metered: MeteredModelCall | undefined;
+  /** Undefined if this is not a tool call. */
+  readonly tool: MeteredTool | undefined;
+  /** Undefined unless the call runs a model on the user's own machines, and so costs its time. */
+  readonly timed?: MeteredTool | undefined;
+  /** See `CallFacts.isRefunded`. */
+  readonly isRefunded?: (() => boolean) | undefined;
+  readonly isUnrun?: CallFacts['isUnrun'];
+  readonly reported?: CallFacts['reported'];
+};
+
+/** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
+export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
+  /** Why it did not send the request. Set before `onError` is called. */
+  readonly denial: Denial | undefined;
+  /** Called when the response has ended. True: the relay settles the call later. */
+  keep(call: ForwardedCall, end: CallEnd): boolean;
+}
+
+export class ForwardedCall {
+  readonly allowed: AllowedCall;
+  readonly #meters: CallMeters;
+  readonly #outputCap: number | undefined;
+  readonly #mostOutput: number | undefined;
+
+  /** For `outputCap` and `mostOutput`, see `EndedCall`. */
+  constructor(
+    allowed: AllowedCall,
+    meters: CallMeters,
+    outputCap: number | undefined,
+    mostOutput: number | undefined,
+  ) {
+    this.allowed = allowed;
+    this.#meters = meters;
+    this.#outputCap = outputCap;
+    this.#mostOutput = mostOutput;
+  }
+
+  /** Renews the reservation of a running call, and charges now for output beyond what is reserved. */
+  topUp(outputBytes: number): void {
+    const { metered } = this.#meters;
+    if (metered === undefined) {
+      this.allowed.renew();
+      return;
+    }
+    const { used, held } = metered.progress(outputBytes, this.allowed.ranMs, this.#mostOutput);
+    this.allowed.topUp(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
+  }
+
+  /** Renews the reservation of a call that is still running, even if its client has disconnected. */
+  renew(): void {
+    this.allowed.renew();
+  }
+
+  /** Settles the call. Call this once. */
+  settle(end: CallEnd): void {
+    const { metered, timed, isRefunded, isUnrun } = this.#meters;
+    const { outcome, status, failure } = end;
+    const tool = isUnrun?.(status) ? undefined : this.#meters.tool;
+    const { ranMs } = this.allowed;
+    if (status > 0 && status < 400) (tool ?? timed)?.ran(ranMs);
+    const wasSent = end.wasSent && isRefunded?.() !== true;
+    const use = chargeOf({
+      ...end,
+      wasSent,
+      metered,
+      ranMs: tool && ranMs,
+      outputCap: this.#outputCap,
+      mostOutput: this.#mostOutput,
+    });
+    this.allowed.settle({
+      actual: timed === undefined ? use.ending && actualOf(use.ending) : timedActualOf(use.ending, ranMs),
+      outcome,
+      status: failure?.status ?? status,
+      failure: failure?.reason,
+      usage: use.metered?.usage,
+      spendMicros: use.metered?.spendMicros,
+      isPriceGuessed: use.metered?.isPriceGuessed,
+      estimated: use.estimated,
+      estimateError: use.error,
+      isCut: use.isCut,
+      ...(wasSent ? this.#meters.reported?.(ranMs) : undefined),
+    });
+  }
+}

@@ -1,0 +1,332 @@
+// Forwards an allowed request to its upstream and streams the answer back. Whatever happens, a forwarding ends exactly
+// once, and then settles its calls.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { CallOutcome } from '../../call/call-observer.ts';
+import type { AnswerHead, HttpResponse, UsageReader } from '../../protocol/protocol.ts';
+import { sendResponse } from '../../protocol/response/send-response.ts';
+import { readServedHeaders, type ServedByHeaders } from '../../protocol/served-usage.ts';
+import { isStreamType } from '../../protocol/stream-type.ts';
+import { whenRead } from '../../protocol/when-read.ts';
+import { WatchedAnswer } from '../../steps/adaptive/watched-answer.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../../transport/http1/dispatcher.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
+import type { ResponseHead } from '../../transport/http1/head.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import { dispatchWithFallback, UNKNOWN_FIELD } from '../../upstream/fallback.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { upstreamFailed } from '../../upstream/upstream-error.ts';
+import { isRedirect, type UpstreamFailure } from './call-charge.ts';
+import { showLimits } from './client-limits.ts';
+import type { CallRelay, ForwardedCall } from './forwarded-call.ts';
+import { readAnswerHeaders } from './header-pass.ts';
+import { appendLimitHeaders } from './limit-headers.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { AllowedRequest } from './read-request.ts';
+import type { SentModelCall } from './redirects.ts';
+
+/**
+ * The most informational (1xx) responses that are forwarded. Without a bound, an upstream could fill the sidecar's
+ * memory.
+ */
+const MAX_INFORMATIONAL = 16;
+
+/** An edit of the body that is tried first, and left out if the upstream rejects it. */
+type TrialEdit = {
+  toRequest(plain: OutgoingRequest, asksForUsage: boolean): OutgoingRequest;
+  /** Called if the upstream accepts the request only without the edit. */
+  onRejected(): void;
+};
+
+/** Everything that is needed to forward one request. */
+export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
+  readonly messages: Messages;
+  readonly upstream: Upstream;
+  readonly target: UpstreamTarget;
+  readonly request: OutgoingRequest;
+  /**
+   * Creates a copy of the request that asks for usage in its stream; undefined if not needed. The copied body is not
+   * kept.
+   */
+  readonly toAskingRequest: (() => OutgoingRequest) | undefined;
+  readonly trial: TrialEdit | undefined;
+  readonly relay?: CallRelay | undefined;
+  /** See `ToolMessage.onData`. */
+  readonly onData?: ((data: Buffer) => void) | undefined;
+  readonly decisionId: string;
+  readonly calls: readonly ForwardedCall[];
+  /** Undefined if this is not a model call. */
+  readonly modelCall: SentModelCall | undefined;
+  /** The output cap that the sidecar wrote into the body; undefined if the client's cap is unchanged. */
+  readonly outputCap: number | undefined;
+  /** The provider keeps running even if the connection closes. */
+  readonly isBackground: boolean;
+  /** The client displays the usage of limits itself (client-limits.ts). */
+  readonly showsLimits: boolean;
+  /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
+  createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
+};
+
+export class Forwarding implements ResponseHandler {
+  readonly #context: ProxyContext;
+  readonly #forwarded: ForwardedRequest;
+  #response: Messages['response'];
+  #state: 'sent' | 'answering' | 'done' = 'sent';
+  #transfer: Transfer | undefined;
+  #wasSent = false;
+  #reader: UsageReader | undefined;
+  #status = 0;
+  #served: ServedByHeaders | undefined;
+  #informational = 0;
+  #isSettled = false;
+  /** Why the answer was not passed on. */
+  #rejection: UpstreamFailure | undefined;
+  #isOpenStream = false;
+  /** Called when the calls are settled. */
+  #ended: (() => void) | undefined;
+  /** The sidecar asked for usage. It removes that event from the answer, so the upstream's content-length is wrong. */
+  #asksForUsage: boolean;
+  readonly #watched: WatchedAnswer | undefined;
+
+  constructor(context: ProxyContext, forwarded: ForwardedRequest) {
+    this.#context = context;
+    this.#forwarded = forwarded;
+    this.#response = forwarded.messages.response;
+    this.#asksForUsage = forwarded.toAskingRequest !== undefined;
+    this.#watched = WatchedAnswer.of(
+      forwarded.calls,
+      context.clock,
+      forwarded.modelCall?.read.facts.stream === true,
+    );
+  }
+
+  /** True if no answer has started, or if the answer is an event stream that may end after any event. */
+  get mayEndEarly(): boolean {
+    return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
+  }
+
+  /** Sends the request. */
+  start(): void {
+    const { request, toAskingRequest, calls, relay } = this.#forwarded;
+    const first = toAskingRequest?.() ?? request;
+    this.#transfer = relay?.dispatch(first, this) ?? this.#send(first);
+    for (const { allowed } of calls) allowed.record();
+  }
+
+  #send(request: OutgoingRequest): Transfer {
+    const { upstream, trial } = this.#forwarded;
+    if (trial === undefined) return upstream.dispatcher.dispatch(request, this);
+    return dispatchWithFallback(upstream.dispatcher, trial.toRequest(request, this.#asksForUsage), this, {
+      statuses: UNKNOWN_FIELD,
+      request,
+      onAccepted: (form) => {
+        if (form === 'second') trial.onRejected();
+      },
+    });
+  }
+
+  /**
+   * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
+   */
+  #resendUnchanged(): void {
+    this.#asksForUsage = false;
+    this.#transfer?.abort();
+    this.#transfer = this.#send(this.#forwarded.request);
+  }
+
+  /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */
+  topUp(): void {
+    if (this.#state === 'done') return;
+    for (const call of this.#forwarded.calls) call.topUp(this.#reader?.outputBytes ?? 0);
+  }
+
+  /**
+   * Ends the forwarding because the client disconnected or the sidecar ends the call. Calls `ended` when the calls are
+   * settled, which is after all received bytes are read.
+   */
+  end(outcome: 'client-abort' | 'shutdown', ended: () => void): void {
+    if (this.#isSettled) {
+      ended();
+      return;
+    }
+    this.#ended = ended;
+    if (this.#state === 'done') return;
+    // Abort first: settling gives the slot to a held call, which is sent at once.
+    this.#transfer?.abort();
+    this.#reader?.end();
+    this.#settle(outcome);
+  }
+
+  get calls(): readonly ForwardedCall[] {
+    return this.#forwarded.calls;
+  }
+
+  /**
+   * Records that the answer is not passed on, or only in part. Returns the denial for the client. `hasBegun` is true if
+   * the client has already received a status.
+   */
+  reject(denial: Denial, hasBegun: boolean): HttpResponse {
+    const { decisionId, toDenialResponse } = this.#forwarded;
+    const answer = toDenialResponse({ denial, decisionId });
+    this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : answer.status };
+    return answer;
+  }
+
+  onSent(): void {
+    this.#wasSent = true;
+  }
+
+  onHead(head: ResponseHead): void {
+    if (head.status < 200) this.#inform(head);
+    else if (this.#asksForUsage && UNKNOWN_FIELD.has(head.status)) this.#resendUnchanged();
+    else this.#begin(head);
+  }
+
+  #begin({ status, reason, fields }: ResponseHead): void {
+    const { forwarded: out, contentType, contentEncoding, contentLength } = readAnswerHeaders(fields);
+    const { messages, upstream, toAskingRequest, createReader } = this.#forwarded;
+    this.#state = 'answering';
+    this.#status = status;
+    this.#watched?.head(this.#forwarded.request, status, fields);
+    if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
+      this.#context.rejectedEdits.usageOption.add(upstream.paths);
+    this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
+    this.#served = this.#reader && readServedHeaders(fields);
+    if (isRedirect(status)) this.#rewriteLocation(out);
+    if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
+    this.#appendOwn(out, status);
+    // The upstream responded before the request ended, so the rest of the request cannot be delivered.
+    if (!messages.body.isComplete) this.#response.keepsAlive = false;
+    this.#response = this.#forwarded.begin(status, out, reason);
+    // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
+    if (!isStreamType(contentType)) return;
+    this.#isOpenStream = contentLength === undefined && contentType.startsWith('text/event-stream');
+    this.#response.flushHead();
+  }
+
+  /** Appends Flyball's own headers to those of the provider. */
+  #appendOwn(headers: string[], status: number): void {
+    const { decisionId, calls, outputCap, showsLimits } = this.#forwarded;
+    if (calls.length > 0) headers.push('flyball-decision', decisionId);
+    if (outputCap !== undefined) headers.push('flyball-output-cap', String(outputCap));
+    if (status === 429 || status === 529) headers.push('flyball-origin', 'upstream');
+    const { governor, clock } = this.#context;
+    const [first] = calls;
+    const change = first?.allowed.decided.modelChange;
+    if (change?.isShadow === false) headers.push('flyball-model', change.to);
+    // Nearly every request makes one call, and `flatMap` is slower than everything else here.
+    const standings =
+      first !== undefined && calls.length === 1
+        ? governor.views.standings(first.allowed.chain)
+        : calls.flatMap(({ allowed }) => governor.views.standings(allowed.chain));
+    appendLimitHeaders(headers, standings);
+    if (showsLimits) showLimits(headers, standings, clock.wallMs());
+  }
+
+  #rewriteLocation(headers: string[]): void {
+    const at = headers.findIndex((name, index) => index % 2 === 0 && name === 'location') + 1;
+    const { upstream, target, modelCall } = this.#forwarded;
+    if (at > 0) headers[at] = this.#context.redirects.rewrite(headers[at] ?? '', upstream, target, modelCall);
+  }
+
+  /** Forwards an informational (1xx) response, except 100, 101 and any beyond `MAX_INFORMATIONAL`. */
+  #inform({ status, fields }: ResponseHead): void {
+    if (status > 101 && ++this.#informational <= MAX_INFORMATIONAL)
+      this.#response.inform(status, readAnswerHeaders(fields).forwarded);
+  }
+
+  onData(data: Buffer): void {
+    const reader = this.#reader;
+    this.#forwarded.onData?.(data);
+    // If the reader does not change the bytes, write them first, so that the client does not wait for it.
+    this.#response.write((this.#asksForUsage ? reader?.push(data) : undefined) ?? data);
+    if (!this.#asksForUsage) reader?.push(data);
+    this.#watched?.data(reader);
+    if (this.#response.isBehind) {
+      this.#transfer?.pause();
+      this.#response.on('drain', () => this.#resume());
+    }
+    if (reader?.isBehind) {
+      this.#transfer?.pause();
+      whenRead(reader, () => this.#resume());
+    }
+  }
+
+  /** Resumes the transfer when neither the client nor the reader applies backpressure. */
+  #resume(): void {
+    if (!this.#response.isBehind && !this.#reader?.isBehind) this.#transfer?.resume();
+  }
+
+  onEnd(data: Buffer, trailers: Fields): void {
+    const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
+    this.#response.end(this.#asksForUsage ? this.#readLast(data) : data, forwarded);
+    // The response has ended, so the rest adds no latency.
+    if (!this.#asksForUsage) this.#readLast(data);
+    this.#forwarded.onData?.(data);
+    this.#settle('complete');
+  }
+
+  /** Reads the end of the answer. Returns the last bytes for the client. */
+  #readLast(data: Buffer): Buffer {
+    const reader = this.#reader;
+    const out = reader === undefined || data.length === 0 ? data : reader.push(data);
+    const held = reader?.end();
+    return held === undefined || held.length === 0 ? out : Buffer.concat([out, held]);
+  }
+
+  onError(error: unknown): void {
+    if (this.#state === 'done') return;
+    if (this.#state === 'answering') {
+      // It is too late for an error response. The client sees a broken transfer, as the sidecar did.
+      this.#reader?.end();
+      this.#settle('upstream-broken', { reason: upstreamFailed(error, true).reason, status: this.#status });
+      this.#response.destroy();
+      return;
+    }
+    this.#fail(error);
+  }
+
+  /** Responds with an error if the upstream failed before its response started. */
+  #fail(error: unknown): void {
+    const { decisionId, toDenialResponse } = this.#forwarded;
+    const denial: Denial = this.#forwarded.relay?.denial ?? upstreamFailed(error, this.#wasSent);
+    const answer = toDenialResponse({ denial, decisionId });
+    this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
+    sendResponse(this.#response, answer);
+  }
+
+  /** Settles the calls as soon as all received bytes are read. */
+  #settle(outcome: CallOutcome, failure?: UpstreamFailure): void {
+    this.#state = 'done';
+    whenRead(this.#reader, () => {
+      // A client that disconnects after the final event has the whole answer. The wrapper of a stdio server disconnects
+      // to signal that the call has ended.
+      const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
+      const isWhole = outcome === 'client-abort' && isOver;
+      if (outcome === 'complete') this.#watched?.end(this.#reader);
+      this.#settleCalls(isWhole ? 'complete' : outcome, failure ?? this.#rejection);
+      this.#isSettled = true;
+      this.#ended?.();
+    });
+  }
+
+  /** A background call that is still running is handed to `BackgroundJobs`, which settles it later. */
+  #settleCalls(outcome: CallOutcome, failure: UpstreamFailure | undefined): void {
+    const { calls, isBackground, upstream } = this.#forwarded;
+    const end = {
+      outcome,
+      wasSent: this.#wasSent,
+      status: this.#status,
+      reader: this.#reader,
+      served: this.#served,
+      isBackground,
+      failure,
+    };
+    for (const call of calls) {
+      if (this.#forwarded.relay?.keep(call, end)) continue;
+      const owner = { upstream: upstream.name, agent: call.allowed.call.agent };
+      if (!isBackground || !this.#context.jobs.keep(owner, call, end)) call.settle(end);
+    }
+  }
+}

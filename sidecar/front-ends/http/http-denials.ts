@@ -1,0 +1,41 @@
+// Denials that are specific to HTTP: upgrades, unknown paths and large bodies.
+
+import { hashString } from '../../../core/common/hash-string.ts';
+import { unavailable } from '../../../core/decide/deny.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { denial } from '../../call/denials.ts';
+
+/** Denies an upgrade or CONNECT, whose traffic cannot be metered. `protocol` is the requested protocol. */
+export function upgradeNotForwarded(protocol: string | undefined): Denial {
+  const isWebSocket = protocol?.toLowerCase().includes('websocket') === true;
+  return denial('INVALID', 'UPGRADE_NOT_FORWARDED', isWebSocket ? NO_WEBSOCKETS : NO_UPGRADES);
+}
+
+const NO_WEBSOCKETS =
+  'This WebSocket is not forwarded: send each call over HTTP instead (POST /v1/responses or /v1/chat/completions, with "stream": true for live output).';
+const NO_UPGRADES =
+  'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
+
+/** Denies a WebSocket after the installation has changed under a running sidecar. */
+export const SOCKETS_NOT_LOADED = denial(
+  'INVALID',
+  'UPGRADE_NOT_FORWARDED',
+  'The sidecar cannot load its code for WebSockets: restart it, or send each call over HTTP.',
+);
+
+/** Denies a request for an unknown path. */
+export function unknownRoute(detail: string): Denial {
+  return denial('INVALID', 'UNKNOWN_ROUTE', detail);
+}
+
+/** Denies a body larger than `maxBytes`, as sent or as decoded, when a limit needs its content. */
+export function bodyTooLarge(maxBytes: number): Denial {
+  const detail = `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
+  return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
+}
+
+/** Denies a held request to free memory. The wait has jitter that depends on the connection. */
+export function tooMuchHeld(connectionId: number): Denial {
+  const detail = 'The requests that wait take too much memory, and this caller has the most of them.';
+  return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
+}

@@ -1,0 +1,177 @@
+// The sidecar's HTTP port, where every HTTP call enters. It keeps the calls in progress: tops them up, interrupts them
+// and drains them. request-router.ts finds out what each request is for.
+
+import { denyStopped } from '../../../core/stops/stop.ts';
+import { Admissions } from '../../call/admission.ts';
+import type { AdmissionStep } from '../../call/admission-step.ts';
+import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';
+import { createHeaderRoles } from '../../identity/header-roles.ts';
+import { SubagentTree } from '../../identity/subagent-tree.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { HttpServer } from '../../transport/http1/http-server.ts';
+import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
+import { BackgroundJobs } from './background-jobs.ts';
+import type { CallerSources } from './caller.ts';
+import { RejectedEdits } from './cap-edits.ts';
+import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
+import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import { Redirects } from './redirects.ts';
+import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
+import { RESERVATION_SERVICE } from './reservation-routes.ts';
+import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
+
+export type HttpProxyOptions = Omit<
+  ProxyContext,
+  'admissions' | 'callers' | 'toolServers' | 'jobs' | 'heldBodies' | 'redirects' | 'rejectedEdits'
+> & {
+  readonly steps: readonly AdmissionStep[];
+  /** Timeouts for the head of a request, and for the whole request. */
+  readonly headersTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+} & Pick<CallerSources, 'clientSeen'> &
+  RouterOptions &
+  ToolServersOptions;
+
+/**
+ * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
+ */
+const READING_MS = 2_000;
+
+/** At shutdown, the time to store and send the results of tasks. */
+const LAST_RESPONSES_MS = 1_000;
+
+/** Long, because idle connections are cheap, and closing one just as the agent sends a request fails that request. */
+const KEEP_ALIVE_MS = 65_000;
+
+/** How often the reservations of open calls are topped up. */
+const TOP_UP_INTERVAL_MS = 1_000;
+
+/** Serves one sidecar's HTTP port. */
+export class HttpProxy {
+  readonly #options: HttpProxyOptions;
+  readonly #context: ProxyContext;
+  readonly #router: RequestRouter;
+  readonly #server: HttpServer;
+  readonly #open = new OpenCalls<TrackedRequest>();
+  readonly #toppingUp: NodeJS.Timeout;
+  #onIdle: (() => void) | undefined;
+
+  constructor(options: HttpProxyOptions) {
+    this.#options = options;
+    this.#context = {
+      ...options,
+      admissions: new Admissions(options.governor, options.steps),
+      jobs: new BackgroundJobs(options.clock),
+      heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
+      redirects: new Redirects(options.log),
+      rejectedEdits: new RejectedEdits(),
+      toolServers: new ToolServers(options, this.#open),
+      callers: {
+        userTokens: options.userTokens,
+        headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
+        families: new SubagentTree(),
+        findDelegation: options.toolProtocols.find((protocol) => protocol.findDelegation)?.findDelegation,
+        clientSeen: options.clientSeen,
+      },
+    };
+    this.#router = new RequestRouter(options, this.#context, {
+      isTakingCalls: () => this.isTakingCalls,
+      track: (request) => this.#track(request),
+    });
+    this.#server = new HttpServer(this.#router, {
+      maxHeadBytes: MAX_HEADER_BYTES,
+      headMs: options.headersTimeoutMs,
+      requestMs: options.requestTimeoutMs,
+      idleMs: KEEP_ALIVE_MS,
+    });
+    this.#toppingUp = setInterval(() => {
+      for (const exchange of this.#open.all()) exchange.topUp();
+    }, TOP_UP_INTERVAL_MS).unref();
+  }
+
+  /** The number of calls in progress: being read, held, or waiting for the end of their answer. */
+  get openCalls(): number {
+    return this.#open.size;
+  }
+
+  /** Calls in progress by the agent that makes them. */
+  openByAgent(): ReadonlyMap<string, OpenCount> {
+    const counts = new Map<string, OpenCount>();
+    for (const { agent, isHeld } of this.#open.all()) {
+      const { open, held } = counts.get(agent) ?? { open: 0, held: 0 };
+      counts.set(agent, { open: open + 1, held: held + (isHeld ? 1 : 0) });
+    }
+    return counts;
+  }
+
+  /** Interrupts the calls in flight that a stop matches. */
+  interruptStopped(): void {
+    const { governor, tasks } = this.#options;
+    const denialOf: DenialOf = (call) => {
+      const stop = governor.active.stopOf(call);
+      return stop && denyStopped(stop, 'INTERRUPTED');
+    };
+    for (const exchange of this.#open.all()) exchange.interrupt(denialOf);
+    tasks.interrupt(denialOf);
+  }
+
+  /** True from `listen` until `close`. */
+  get isTakingCalls(): boolean {
+    return this.#server.isListening;
+  }
+
+  /** Listens; resolves to the port in use. Rejects with the system's error (EADDRINUSE, EACCES). */
+  listen(host: string, port: number): Promise<number> {
+    return this.#server.listen(host, port);
+  }
+
+  /** Serves a connection that came to another port. Its requests go to `frontEnd`, or else where those of this port do. */
+  accept(open: OpenSocket, frontEnd?: ForwardFrontEnd): void {
+    this.#server.accept(open, frontEnd === undefined ? this.#router : this.#router.through(frontEnd));
+  }
+
+  /**
+   * Shuts down gracefully: accepts no new calls, gives open calls `graceMs` to finish, then ends them. Held calls are
+   * denied at once. Resolves when every call is settled and every connection is closed.
+   */
+  async close(graceMs: number): Promise<void> {
+    const closed = this.#server.close();
+    this.#options.tasks.drain();
+    this.#router.drain();
+    this.#context.admissions.drain();
+    for (const exchange of this.#open.all()) exchange.drain?.();
+    if (this.#open.size > 0) await this.#idle(graceMs);
+    // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
+    void this.#options.tasks.stop();
+    for (const exchange of this.#open.all()) exchange.stop();
+    if (this.#open.size > 0) await this.#idle(READING_MS);
+    clearInterval(this.#toppingUp);
+    this.#context.jobs.close();
+    // A client that waits for a task gets its response only after the task's call has ended.
+    this.#server.finishConnections();
+    const breaking = setTimeout(() => this.#server.destroyConnections(), LAST_RESPONSES_MS);
+    await closed;
+    clearTimeout(breaking);
+  }
+
+  #idle(graceMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, graceMs);
+      this.#onIdle = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  #track(request: TrackedRequest): void {
+    this.#open.add(request);
+    request.start(() => this.#ended(request));
+  }
+
+  #ended(exchange: TrackedRequest): void {
+    this.#open.remove(exchange);
+    if (this.#open.size === 0) this.#onIdle?.();
+  }
+}

@@ -1,0 +1,181 @@
+// The HTTP side of one model call: reads its body, applies the rules on the model's tools to the request, and has the
+// tool calls in its answer decided.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { SubmittedCalls } from '../../call/admission.ts';
+import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
+import { ModelTurn } from '../../steps/model-tools/model-turn.ts';
+import { NO_FACTS } from './caller.ts';
+import { EditableCall } from './editable-call.ts';
+import { forOtherBody } from './header-pass.ts';
+import { bodyTooLarge } from './http-denials.ts';
+import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import { NOT_READ, type ReadRequest } from './read-request.ts';
+import type { RedirectedCall } from './redirects.ts';
+
+type Parsed = Extract<ParsedBody, { kind: 'parsed' }>;
+
+/** What a request needs only until it is decided. It may refer to copies of the body. */
+export type ReadExtras = Pick<SubmittedCalls, 'readAgain'> & {
+  readonly model?: EditableCall;
+  /** See `ParsedBody`. */
+  readonly asking?: RequestFacts | undefined;
+  /** The size of a copy of the body that is kept beside the one to send. */
+  readonly keptBytes?: number;
+};
+
+/** The exchange that a model call belongs to. After it has ended, it ignores all three. */
+export type ModelCallHost = {
+  decide(read: ReadRequest, extras?: ReadExtras): void;
+  deny(denial: Denial): void;
+  /** Responds with the denial instead of the upstream's answer, or destroys the response if it has started. */
+  fail(denial: Denial): void;
+};
+
+export class ModelCall {
+  readonly #context: ProxyContext;
+  readonly #request: ProxiedRequest;
+  readonly #endpoint: Endpoint;
+  readonly #host: ModelCallHost;
+  #facts = NO_FACTS;
+  /** The request fetches an answer that the provider has stored. */
+  #isFetched = false;
+  /** The turn that has prepared the request, until the request is sent. */
+  #prepared: ModelTurn | undefined;
+  /** Undefined unless the answer passes through it. */
+  #turn: ModelTurn | undefined;
+
+  constructor(context: ProxyContext, request: ProxiedRequest, endpoint: Endpoint, host: ModelCallHost) {
+    this.#context = context;
+    this.#request = request;
+    this.#endpoint = endpoint;
+    this.#host = host;
+  }
+
+  /** A tool call in the answer is held. */
+  get isHeld(): boolean {
+    return this.#turn?.isHeld === true;
+  }
+
+  /** Reads and parses the body. */
+  read(): void {
+    const { maxBodyBytes: maxBytes, governor } = this.#context;
+    const readsTurn = governor.active.policies.anomaly !== undefined;
+    readParsedBody(this.#request.messages, { endpoint: this.#endpoint, maxBytes, readsTurn }, (parsed) => {
+      if (parsed.kind === 'denied') this.#host.deny(parsed.denial);
+      else if (parsed.kind === 'parsed') this.#prepare(parsed, parsed.decoded);
+      else this.#decideUnread(parsed.body);
+    });
+  }
+
+  /** Takes the GET with which a client follows a redirect of its model call. */
+  follow(call: RedirectedCall): void {
+    this.#facts = call.facts.calls[0] ?? NO_FACTS;
+    this.#host.decide(call);
+  }
+
+  /** Takes a request that polls a background job. */
+  poll(id: string): void {
+    const job = { upstream: this.#request.upstream.name, agent: this.#request.caller.agent, id };
+    this.#isFetched = true;
+    this.#host.decide({
+      facts: NOT_READ,
+      ...(this.#context.jobs.isOpen(job) && { endpoint: this.#endpoint, job }),
+    });
+  }
+
+  /**
+   * Passes the response through a turn, if the active rules need that. Call it when the request is sent, and again when
+   * its answer begins.
+   */
+  guardAnswer(): void {
+    const turn = this.#turn ?? this.#prepared ?? this.#toTurn();
+    this.#prepared = undefined;
+    if (turn === undefined || (turn !== this.#turn && !turn.isGuarded)) return;
+    this.#turn = turn;
+    this.#request.editResponse(turn.response);
+  }
+
+  /** Call this every second. */
+  tick(): void {
+    this.#turn?.response.tick();
+  }
+
+  /** Called when the response has ended or the client has disconnected. */
+  close(): void {
+    this.#turn?.close();
+  }
+
+  /** Applies the active rules to the request. `body` is its decoded body, perhaps with a note added. */
+  #prepare(parsed: Parsed, body: Buffer): void {
+    const { facts, decoded, asking, turn } = parsed;
+    this.#request.restore();
+    this.#facts = facts.calls[0] ?? NO_FACTS;
+    this.#prepared = this.#toTurn();
+    const prepared = this.#prepared?.prepare(body, this.#facts, facts.background) ?? body;
+    const decide = (sent: RequestFacts, plain: Buffer): void => {
+      const read = { facts: sent, endpoint: this.#endpoint };
+      const model = new EditableCall(this.#context, this.#request, { ...read, body: plain, turn });
+      this.#host.decide(read, {
+        model,
+        asking: sent === facts ? asking : undefined,
+        keptBytes: decoded === facts.body ? 0 : decoded.length,
+        readAgain: () => this.#prepare(parsed, model.noted ?? body),
+      });
+    };
+    if (prepared === decoded) decide(facts, decoded);
+    else this.#parseRewritten(prepared, decide);
+  }
+
+  /** Decides a request that the sidecar makes, because every tool call of an answer was withheld. */
+  #askAgain(toBody: () => Buffer | Denial): void {
+    this.#request.restore();
+    this.#parseRewritten(toBody(), (facts, body) => {
+      const read = { facts, endpoint: this.#endpoint };
+      const model = new EditableCall(this.#context, this.#request, { ...read, body, turn: undefined });
+      this.#host.decide(read, { model, readAgain: () => this.#askAgain(toBody) });
+    });
+  }
+
+  #parseRewritten(body: Buffer | Denial, done: (facts: RequestFacts, body: Buffer) => void): void {
+    if (!Buffer.isBuffer(body)) {
+      this.#host.deny(body);
+      return;
+    }
+    this.#request.headers = forOtherBody(this.#request.headers);
+    parseChanged(this.#request.messages, body, this.#endpoint, (parsed) => {
+      if (parsed.kind === 'parsed') done(parsed.facts, body);
+      else this.#host.deny(parsed.denial);
+    });
+  }
+
+  /** Decides a call whose body is too large to read. It is allowed only if no limit needs its cost. */
+  #decideUnread(body: Buffer | undefined): void {
+    const read = { facts: { ...NOT_READ, body }, isUnreadable: true };
+    const { request } = this.#request.meter(NO_FACTS, read);
+    const { governor, maxBodyBytes } = this.#context;
+    const preview = governor.check(request);
+    const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
+    // The rule that forbids the call might not match if the body were known, for example its model.
+    if (isForbidden && governor.active.stopOf(request.call) === undefined)
+      this.#host.deny(bodyTooLarge(maxBodyBytes));
+    else this.#host.decide(read);
+  }
+
+  /** Undefined if no rule applies to a model's tools and no tool call was ever withheld. */
+  #toTurn(): ModelTurn | undefined {
+    const { governor, withheld } = this.#context;
+    const { tools } = this.#endpoint;
+    if (tools === undefined || (!governor.active.seesModelTools && withheld.isEmpty)) return undefined;
+    return new ModelTurn(this.#context, tools, {
+      agent: this.#request.caller.agent,
+      response: this.#request.messages.response,
+      isFetched: this.#isFetched,
+      toCaller: () => this.#request.toModelCaller(this.#facts),
+      ask: (toBody) => this.#askAgain(toBody),
+      fail: this.#host.fail,
+    });
+  }
+}

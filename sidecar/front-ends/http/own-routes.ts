@@ -1,0 +1,94 @@
+// The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
+
+import { type ProviderAddress, providerOf, standardProviders } from '../../../common/agent-env/base-urls.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { identityInvalid } from '../../call/denials.ts';
+import { proveUser, type UserProof } from '../../identity/prove-user.ts';
+import type { UserTokens } from '../../identity/user-tokens.ts';
+import type { ViewQuery } from '../../observe/views/limits-view.ts';
+import type { OwnRoutes } from '../../observe/views/own-views.ts';
+import { PROVIDERS } from '../../protocol/providers.ts';
+import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
+import { fieldText } from '../../transport/http1/fields.ts';
+import type { Messages, ResponseWriter } from '../../transport/http1/request-handler.ts';
+import type { OwnTarget } from '../../upstream/target.ts';
+import { unknownRoute } from './http-denials.ts';
+
+const DECISIONS = '/v1/decisions/';
+const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are in the decision log.';
+const OWN_PATHS =
+  '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and without an agent /v1/top.';
+
+/** The sources of the responses. */
+type OwnContext = {
+  readonly own: OwnRoutes;
+  readonly userTokens: UserTokens;
+  readonly providers: readonly ProviderAddress[];
+};
+
+/** Responds to GET and HEAD on the sidecar's own paths. Denies every other request. */
+export function serveOwnRoute(
+  { own, userTokens, providers }: OwnContext,
+  { request, response }: Messages,
+  target: OwnTarget,
+  deny: (reason: Denial) => void,
+): void {
+  const isRead = request.method === 'GET' || request.method === 'HEAD';
+  if (isRead && target.path.startsWith(DECISIONS)) {
+    // A lookup is not a call, so an unknown id gets a plain 404 and no decision of its own.
+    const decision = own.decision(target.path.slice(DECISIONS.length), target.agent);
+    if (decision !== undefined) sendJson(response, 200, decision);
+    else sendJson(response, 404, { title: 'Not Found', status: 404, detail: UNKNOWN_DECISION });
+    return;
+  }
+  if (isRead && target.path === '/v1/limits') {
+    const header = (name: string): string | undefined => fieldText(request.fields, name);
+    proveUser(userTokens, { get: header }, (proof) => {
+      if (proof.kind === 'refused') deny(identityInvalid(proof.detail));
+      else sendJson(response, 200, own.limits(limitsQuery(target, proof, header)));
+    });
+    return;
+  }
+  const view = isRead ? viewOf(own, target) : undefined;
+  if (view === undefined) deny(unknownRoute(describeUnknown(target.path, providers)));
+  else sendJson(response, 200, view);
+}
+
+function describeUnknown(path: string, providers: readonly ProviderAddress[]): string {
+  const name = providerOf(PROVIDERS, path.split('/')[1] ?? '')?.name;
+  if (name !== undefined && providerOf(providers, name) === undefined)
+    return `The upstream ${name} is a tool server, at /upstream/${name}/: for a model server, write --upstream ${name}=${name}+URL.`;
+  // All providers would not fit into a denial.
+  return `Known paths: ${standardProviders(providers).map(toPath).join('')}/PROVIDER/..., ${OWN_PATHS}`;
+}
+
+function toPath({ name, version, isVersionInBaseUrl }: ProviderAddress): string {
+  return `/${name}${isVersionInBaseUrl ? version : ''}/..., `;
+}
+
+function limitsQuery(
+  { agent, run }: OwnTarget,
+  proof: UserProof,
+  header: (name: string) => string | undefined,
+): ViewQuery {
+  const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
+  return { agent, verifiedUser, user: header('flyball-user'), session: header('flyball-session') ?? run };
+}
+
+/** Undefined if the path has no view. */
+function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
+  switch (path) {
+    case '/v1/about':
+      return own.about(agent);
+    case '/v1/usage':
+      return own.usage(agent);
+    case '/v1/top':
+      return agent === undefined ? own.top() : undefined;
+    default:
+      return undefined;
+  }
+}
+
+function sendJson(response: ResponseWriter, status: number, body: unknown): void {
+  sendResponse(response, toJsonResponse(status, body));
+}

@@ -1,0 +1,130 @@
+// Reads, decodes and parses the body of a model call. The original bytes are forwarded, unless the sidecar must add the
+// usage option.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import { inSlices, type Steps } from '../../../runtime/slices.ts';
+import { malformed } from '../../call/denials.ts';
+import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
+import { scanOf } from '../../protocol/json/json-outline.ts';
+import type { Endpoint, ParsedRequest, RequestFacts } from '../../protocol/protocol.ts';
+import { type ReadTurn, readTurnInSteps } from '../../protocol/turns/turn-reader.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+
+export type ParsedBody =
+  /**
+   * `asking` is set for a compressed request whose stream reports usage only on request. It has the same facts with the
+   * decoded body.
+   */
+  | {
+      readonly kind: 'parsed';
+      readonly facts: RequestFacts;
+      readonly decoded: Buffer;
+      /** Undefined if `readsTurn` was false, or the request has no history. */
+      readonly turn: ReadTurn | undefined;
+      readonly asking?: RequestFacts | undefined;
+    }
+  | { readonly kind: 'denied'; readonly denial: Denial }
+  /**
+   * The body exceeds `maxBytes`. `body` is set if only its decoded form is too large; otherwise it is still to be
+   * streamed.
+   */
+  | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
+
+type ReadBody = Exclude<ParsedBody, { kind: 'too-large' }>;
+
+/** How bodies are read. `maxBytes` bounds a body both as sent and as decoded. */
+export type BodyReading = {
+  readonly endpoint: Endpoint;
+  readonly maxBytes: number;
+  readonly readsTurn: boolean;
+};
+
+/**
+ * Reads and parses a body, in slices if it is large. Calls `done` once, unless the client disconnects first. Reads
+ * nothing if the declared length exceeds `maxBytes`.
+ */
+export function readParsedBody(
+  messages: Messages,
+  reading: BodyReading,
+  done: (parsed: ParsedBody) => void,
+): void {
+  const { request, body, connection } = messages;
+  const { maxBytes } = reading;
+  if (body.framing !== 'chunked' && body.framing > maxBytes) {
+    done({ kind: 'too-large', body: undefined });
+    return;
+  }
+  const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  const { endpoint } = reading;
+  const parseBody = (decoded: Buffer, sent: Buffer): Steps<ReadBody> =>
+    endpoint.parseContent === undefined
+      ? parse(decoded, sent, reading)
+      : asSent(
+          endpoint.parseContent(decoded, fieldValue(request.fields, 'content-type') ?? ''),
+          decoded,
+          sent,
+        );
+  const decode = async (sent: Buffer): Promise<void> => {
+    const decoded = await decodeRequestBody(sent, encoding, maxBytes);
+    if (decoded.kind === 'decoded') inSlices(parseBody(decoded.body, sent), connection, done);
+    else if (decoded.kind === 'too-large') done({ kind: 'too-large', body: sent });
+    else done(denied(malformed(decoded.problem)));
+  };
+  body.watch(() => {
+    const isTooLarge = body.waitingBytes > maxBytes;
+    if (!isTooLarge && !body.isComplete) return;
+    body.unwatch();
+    if (isTooLarge) done({ kind: 'too-large', body: undefined });
+    else
+      inSlices(body.takeInSteps(), connection, (sent) => {
+        if (toCoding(encoding) === 'identity') inSlices(parseBody(sent, sent), connection, done);
+        else void decode(sent);
+      });
+  }, maxBytes);
+}
+
+/** Parses a body that the sidecar has rewritten. */
+export function parseChanged(
+  { connection }: Messages,
+  body: Buffer,
+  endpoint: Endpoint,
+  done: (parsed: ReadBody) => void,
+): void {
+  inSlices(parse(body, body, { endpoint, readsTurn: false }), connection, done);
+}
+
+/** Parses `decoded`. The facts carry `sent`, the bytes to forward, which cannot be edited if they are compressed. */
+function* parse(
+  decoded: Buffer,
+  sent: Buffer,
+  { endpoint, readsTurn }: Omit<BodyReading, 'maxBytes'>,
+): Steps<ReadBody> {
+  const scan = yield* scanOf(decoded);
+  const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
+  if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
+  const turn =
+    readsTurn && endpoint.turns
+      ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds ?? [])
+      : undefined;
+  if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded, turn };
+  const facts = { ...parsed.facts, output: undefined };
+  return {
+    kind: 'parsed',
+    facts: { ...facts, body: sent, usageSplice: undefined },
+    decoded,
+    turn,
+    asking: facts.usageSplice && facts,
+  };
+}
+
+/** Like `parse`, for a body that is never edited and has no turns. */
+function* asSent(steps: Steps<ParsedRequest>, decoded: Buffer, sent: Buffer): Steps<ReadBody> {
+  const parsed = yield* steps;
+  if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
+  return { kind: 'parsed', facts: { ...parsed.facts, body: sent }, decoded, turn: undefined };
+}
+
+function denied(denial: Denial): ReadBody {
+  return { kind: 'denied', denial };
+}

@@ -1,0 +1,42 @@
+// The routes of `run` and `serve` for the person at the terminal. Routes that change something need the confirmation
+// code.
+
+import type { PrivateRoutes } from '../../../runtime/health-server.ts';
+import { CODE_HEADER, type Confirmation, isConfirmed } from '../../identity/confirmation.ts';
+import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+
+/** `views` answer GET, `actions` POST. */
+export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
+
+/**
+ * Responds to one of these routes, or returns false. Sends 401 if the code is wrong or missing, and 403 if the process
+ * has shown no code.
+ */
+export function servePersonRoute(
+  { confirmation, views = {}, actions = {} }: PersonRoutes,
+  { request, response }: Messages,
+): boolean {
+  const { pathname, searchParams } = new URL(request.target, 'http://127.0.0.1');
+  const route = request.method === 'POST' ? actions[pathname] : request.method === 'GET' && views[pathname];
+  if (!route) return false;
+  const send = (status: number, body: unknown): void => sendResponse(response, toJsonResponse(status, body));
+  // The header is required even if any code is accepted, because a web page cannot send it.
+  const code = fieldValue(request.fields, CODE_HEADER);
+  if (request.method === 'GET' || (code !== undefined && isConfirmed(confirmation, code)))
+    Promise.resolve(searchParams)
+      .then(route)
+      .then(
+        (body) => send(200, body),
+        () => send(500, { status: 500, detail: 'It could not be done: see the terminal of this process.' }),
+      );
+  else if (confirmation.kind === 'unseen')
+    send(403, { status: 403, detail: 'This process has no terminal, and so no confirmation code.' });
+  else
+    send(401, {
+      status: 401,
+      detail: `Only a person can do this: ${CODE_HEADER} needs the code that the terminal shows.`,
+    });
+  return true;
+}

@@ -1,0 +1,245 @@
+// The state of one request to an upstream: where it goes, what its calls cost, and the format of its denials.
+
+import type { Call } from '../../../core/call/call.ts';
+import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { RepeatableCall } from '../../call/denied-callers.ts';
+import type { RecordedDenial } from '../../call/deny.ts';
+import { CLIENT_HEADER } from '../../identity/header-roles.ts';
+import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
+import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
+import { ownServerFlag } from '../../protocol/own-server.ts';
+import type { CallFacts, HttpResponse, Protocol } from '../../protocol/protocol.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { EditedResponse } from '../../protocol/response/edited-response.ts';
+import { toTier } from '../../protocol/tier.ts';
+import { unmeteredRouteAt } from '../../protocol/unmetered-routes.ts';
+import type { ModelCaller } from '../../steps/model-tools/tool-decisions.ts';
+import type { Messages, ResponseWriter } from '../../transport/http1/request-handler.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { holdOf, NO_FACTS, RequestCaller, retryCountOf } from './caller.ts';
+import { forOtherBody, type RequestHeaders } from './header-pass.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import type { MeteredRequest, ReadRequest } from './read-request.ts';
+import type { ToolBody, ToolMessage } from './tool-protocol.ts';
+import { toolCostOf } from './tool-report.ts';
+import type { ToolRead } from './tool-servers.ts';
+import { askUncompressed, toExactTarget } from './upstream-request.ts';
+
+const REQUEST_COST = createRequestCost();
+const REPORT_COST = createReportCost();
+
+const UNREAD_TOOLS = {
+  why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
+};
+
+export class ProxiedRequest {
+  messages: Messages;
+  target: UpstreamTarget;
+  readonly upstream: Upstream;
+  readonly caller: RequestCaller;
+  headers: RequestHeaders;
+  /** Set by `readTool` if the request is in a protocol of tool servers. */
+  toolMessage: ToolMessage | undefined;
+  readonly #context: ProxyContext;
+  /** As the client has sent them. */
+  readonly #given: Pick<ProxiedRequest, 'messages' | 'target'>;
+  /** Undefined while the request has its original model. */
+  #model: string | undefined;
+
+  constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
+    this.#context = context;
+    this.messages = messages;
+    this.target = target;
+    this.#given = { messages, target };
+    this.upstream = upstream;
+    this.caller = new RequestCaller(context, messages.request, target);
+    this.headers = this.caller.headers;
+    context.callers.clientSeen?.(this.headers.single.get(CLIENT_HEADER));
+    this.caller.trace = context.tracing?.ofRequest(messages.request.fields, upstream);
+  }
+
+  /** Sends the response through this writer, and asks the upstream not to compress it. */
+  editResponse(response: ResponseWriter): void {
+    this.messages = { ...this.messages, response };
+    askUncompressed(this.headers);
+  }
+
+  /** Switches the request to another model, at this target. */
+  changeModel(model: string, target: UpstreamTarget): void {
+    this.#model = model;
+    this.target = target;
+    this.headers = forOtherBody(this.headers);
+  }
+
+  /** Switches back to the client's model, target and headers, before the request is prepared again. */
+  restore(): void {
+    this.#model = undefined;
+    this.target = this.#given.target;
+    this.headers = this.caller.headers;
+  }
+
+  /** Reads the body as a request to a tool server, and replaces an earlier reading. See `ToolServers.read`. */
+  readTool(pathNames: readonly string[], earlier: ToolBody | undefined, done: ToolRead): void {
+    const { toolServers, tracing, maxBodyBytes } = this.#context;
+    this.restore();
+    this.messages = this.#given.messages;
+    const { messages, upstream, target } = this;
+    toolServers.read(this, pathNames, earlier, (read, body) => {
+      const { message, edit } = read;
+      this.toolMessage = message;
+      if (message !== undefined) this.target = toExactTarget(messages, upstream, target);
+      if (message?.toRelay !== undefined) askUncompressed(this.headers);
+      if (tracing !== undefined && message?.traced !== undefined)
+        this.caller.trace = tracing.ofRequest(messages.request.fields, upstream, message.traced);
+      if (edit !== undefined) this.editResponse(new EditedResponse(messages.response, edit, maxBodyBytes));
+      done(read, body);
+    });
+  }
+
+  /** The call that the request makes with these facts. See `RequestContent`. */
+  identify(facts = NO_FACTS, isUnreadable = false, inputTokens = 0): Call {
+    const { upstream, path } = this.target;
+    const called = { upstream, service: this.upstream.service, method: this.messages.request.method, path };
+    return this.caller.identify(called, { facts, isUnreadable, inputTokens });
+  }
+
+  /** The caller to whom the tool calls in this model call's answer are attributed. */
+  toModelCaller(facts: CallFacts): ModelCaller {
+    const sent = this.#model === undefined ? facts : { ...facts, model: this.#model };
+    return {
+      call: this.identify(sent, facts === NO_FACTS),
+      hold: holdOf(this.upstream.service, this.headers.single),
+      connection: this.messages.connection,
+      openClaw: this.caller.openClaw,
+    };
+  }
+
+  /** Estimates the cost of one of the request's calls, and prepares it for the decision. */
+  meter(facts: CallFacts, read: ReadRequest): MeteredRequest {
+    const { facts: request, job } = read;
+    const isUnreadable = read.isUnreadable === true || this.upstream.whyUnmetered !== undefined;
+    const { meter, tools } = this.#context;
+    const { service, isRegional, seller } = this.upstream;
+    this.caller.recognize(request);
+    const [name] = facts.tools;
+    const metered =
+      facts.kind === 'LLM'
+        ? meter.open(withTier(this, facts), { isRegional, ...request, seller }, this.caller.agent)
+        : undefined;
+    const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
+    const timed = this.#timeOf(facts, isUnreadable);
+    const untimed =
+      toolCostOf(tool, facts) ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const cost = withComputeTime(untimed, timed?.cost);
+    const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
+    const unread = this.#unreadCost(facts, isUnreadable);
+    const hold = this.toolMessage?.hold ?? holdOf(service, this.headers.single);
+    return {
+      request: {
+        call: withGuessMarked(call, metered),
+        cost: this.toolMessage?.toCost?.(cost) ?? cost,
+        metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
+        why: unread === undefined ? metered?.why : unread.why,
+        ownServerFlag: metered?.metering === 'without-price' ? ownServerFlagOf(this) : undefined,
+        isWithoutTokens: metered?.isWithoutTokens,
+        maxHoldMs: hold.maxHoldMs,
+        isPatient: hold.isPatient,
+        isHeldFirst: hold.isHeldFirst,
+        patienceMs: hold.patienceMs,
+        personWaitMs: hold.personWaitMs,
+        output: metered?.output,
+        isUnbounded: metered?.isUnbounded,
+        target: isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,
+        whyAlsoPlain: facts.whyAlsoPlain,
+        toRepeatable: () => toRepeatable(this, call, request.body),
+      },
+      meters: {
+        metered,
+        tool,
+        timed,
+        isRefunded: facts.isRefunded,
+        isUnrun: facts.isUnrun,
+        reported: facts.reported,
+      },
+    };
+  }
+
+  /** Undefined unless the call may run a model on the user's own machines. */
+  #timeOf({ kind, model }: CallFacts, isUnreadable: boolean): MeteredTool | undefined {
+    const isTimed = this.upstream.seller?.billing === 'time' && (kind === 'LLM' || isUnreadable);
+    return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
+  }
+
+  /** Undefined if limits may count the call's cost. A call whose tool calls would escape their rules does not qualify. */
+  #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
+    const why = this.upstream.whyUnmetered;
+    if (why !== undefined) return { why };
+    if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
+    return facts.hasUnreadTools && this.#context.governor.active.seesModelTools ? UNREAD_TOOLS : undefined;
+  }
+
+  /** Renders a denial in the client's protocol. */
+  toDenialResponse({ denial, decisionId }: RecordedDenial): HttpResponse {
+    const { service } = this.upstream;
+    const attempt = 1 + (retryCountOf(service, this.headers.single) ?? 0);
+    const context = { decisionId, wallClockMs: this.#context.clock.wallMs(), attempt };
+    const inToolProtocol = this.toolMessage?.toDenialResponse ?? this.#claimedFormat();
+    if (inToolProtocol !== undefined) return inToolProtocol(denial, context);
+    const form = this.caller.client?.denials?.[denial.class];
+    return service.protocol.toDenialResponse(denial, { ...context, form, path: this.target.path });
+  }
+
+  #claimedFormat(): Protocol['toDenialResponse'] | undefined {
+    if (this.upstream.service !== OTHER_SERVICE) return undefined;
+    return this.#context.toolServers.protocols
+      .map((protocol) => protocol.denialFormatOf?.(this.messages.request, this.target.path))
+      .find(Boolean);
+  }
+
+  /** Renders a denial response as the last event of a stream. */
+  toErrorEvent({ body }: HttpResponse): string {
+    return (
+      this.toolMessage?.toErrorEvent?.(body) ??
+      this.upstream.service.protocol.toErrorEvent?.(body, this.target.path) ??
+      `event: error\ndata: ${body}\n\n`
+    );
+  }
+}
+
+/** The facts of a model call with the tier that its headers ask for, if its body asks for none. */
+export function withTier({ upstream, headers }: ProxiedRequest, facts: CallFacts): CallFacts {
+  const tiers = upstream.service.tierHeaders?.map((name) => toTier(headers.single.get(name)));
+  const tier = facts.tier ?? tiers?.find((each) => each !== undefined);
+  return tier === facts.tier ? facts : { ...facts, tier };
+}
+
+function ownServerFlagOf({ target, upstream: { seller, origin, path } }: ProxiedRequest): string | undefined {
+  return seller === undefined ? ownServerFlag(target.upstream, new URL(origin + path)) : undefined;
+}
+
+/** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */
+function isWholeWithoutPath({ kind, pathTool }: CallFacts): boolean {
+  return kind === 'Tool' || Boolean(pathTool);
+}
+
+/** Fingerprints the call to recognize retries. A body is represented by its first 1,024 bytes and its length. */
+function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefined): RepeatableCall {
+  // A tool call is recognized by its name, because its retry may have another id.
+  const isByName = body === undefined || call.toolNames.length > 0;
+  const content = isByName ? call.tool + call.path : body.toString('latin1', 0, 1_024) + body.length;
+  const { service } = request.upstream;
+  // A call with another API key is not a retry.
+  const keys = service.keyHeaders.map((name) => request.headers.single.get(name)).join('\n');
+  return {
+    digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),
+    connection: request.messages.connection,
+    repeats: retryCountOf(service, request.headers.single),
+  };
+}
+
+function withGuessMarked(call: Call, metered: MeteredModelCall | undefined): Call {
+  return metered?.isPriceGuessed ? { ...call, isPriceGuessed: true } : call;
+}

@@ -1,0 +1,27 @@
+// The dependencies that all requests through the HTTP proxy share.
+
+import type { AdmissionContext } from '../../call/admission.ts';
+import type { Meter } from '../../protocol/meter/meter.ts';
+import type { Prices } from '../../protocol/meter/prices.ts';
+import type { RecordStore } from '../../steps/model-tools/record-store.ts';
+import type { BackgroundJobs } from './background-jobs.ts';
+import type { CallerSources } from './caller.ts';
+import type { RejectedEdits } from './cap-edits.ts';
+import type { HeldBodies } from './held-bodies.ts';
+import type { Redirects } from './redirects.ts';
+import type { ToolServers } from './tool-servers.ts';
+
+/** What every exchange needs. */
+export type ProxyContext = AdmissionContext & {
+  readonly meter: Meter;
+  readonly prices: Prices;
+  readonly maxBodyBytes: number;
+  /** Tool calls that were withheld from models' answers. */
+  readonly withheld: RecordStore;
+  readonly callers: CallerSources;
+  readonly toolServers: ToolServers;
+  readonly jobs: BackgroundJobs;
+  readonly heldBodies: HeldBodies;
+  readonly redirects: Redirects;
+  readonly rejectedEdits: RejectedEdits;
+};

@@ -1,0 +1,45 @@
+// The stages of a request, as types: read, metered, allowed.
+
+import type { CallsResult } from '../../call/admission.ts';
+import type { CallRequest } from '../../call/call-request.ts';
+import type { RecordedDenial } from '../../call/deny.ts';
+import type { Endpoint, HttpResponse, RequestFacts } from '../../protocol/protocol.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
+import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
+import type { JobKey } from './background-jobs.ts';
+import { NO_FACTS } from './caller.ts';
+import type { CallMeters } from './forwarded-call.ts';
+
+/** The facts of a request. `body` is undefined if it was not read. */
+export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | undefined };
+
+/** The facts of a request whose body is not read. The answer itself shows whether it is a stream. */
+export const NOT_READ: KnownFacts = {
+  calls: [NO_FACTS],
+  stream: false,
+  background: false,
+  body: undefined,
+};
+
+/** A request that has been read, and is ready for the decision. */
+export type ReadRequest = {
+  readonly facts: KnownFacts;
+  /** True if the request may have a cost that cannot be read. */
+  readonly isUnreadable?: boolean;
+  /** Undefined if the answer is not parsed. */
+  readonly endpoint?: Endpoint;
+  /** The background job that this request polls. */
+  readonly job?: JobKey;
+};
+
+/** One call of a request, with the meters that learn from its usage. */
+export type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMeters };
+
+export type MeteredCalls = { readonly read: ReadRequest; readonly calls: readonly MeteredRequest[] };
+
+export type AllowedRequest = MeteredCalls & {
+  readonly result: Extract<CallsResult, { kind: 'allowed' }>;
+  /** Begins the client's response with the head of the upstream's. Returns the writer for the rest. */
+  begin(status: number, fields: Fields, reason: string): ResponseWriter;
+  toDenialResponse(recorded: RecordedDenial): HttpResponse;
+};

@@ -1,0 +1,97 @@
+// Keeps redirected calls governed. A client that followed an upstream's redirect would bypass the limits, and lose its
+// key. So the sidecar rewrites the location to point to itself, and forwards the client's next request to the new
+// location.
+
+import { createHmac, randomBytes } from 'node:crypto';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { Endpoint } from '../../protocol/protocol.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { AllowedRequest, ReadRequest } from './read-request.ts';
+
+/** The most redirects that are remembered; the oldest is evicted. Clients follow a redirect at once. */
+const MAX_REDIRECTS = 1_000;
+
+/** The features that the estimator assumes for a body too large to scan: all of it is code. */
+const UNSCANNED = { proseBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
+
+const PREFIX = '/v1/redirects/';
+
+type RedirectingUpstream = Pick<Upstream, 'name' | 'origin' | 'paths'>;
+
+/** A model call as it was allowed. */
+export type SentModelCall = Pick<AllowedRequest, 'read' | 'result'>;
+
+export type RedirectTarget = UpstreamTarget & {
+  /**
+   * The model call that was redirected. After 301 to 303, a client fetches the answer with GET and does not send the
+   * body again.
+   */
+  readonly followed?: RedirectedCall | undefined;
+};
+
+/** A model call without its body. */
+export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
+
+export class Redirects {
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #targets = new BoundedMap<RedirectTarget>(MAX_REDIRECTS);
+  readonly #warned = new Set<string>();
+  /** Made for the first redirect, so that a sidecar starts without node:crypto. */
+  #secret: Buffer | undefined;
+
+  constructor(log: Pick<Log, 'warn'>) {
+    this.#log = log;
+  }
+
+  /** The target of a path that `rewrite` returned; undefined for any other path. */
+  find(path: string): RedirectTarget | undefined {
+    return path.startsWith(PREFIX) ? this.#targets.get(path) : undefined;
+  }
+
+  /**
+   * Returns the `location` for the client. A location in the upstream's origin is rewritten to the sidecar, and
+   * governed like `target`. A location on another host is unchanged and not governed, which is logged once for each
+   * upstream.
+   */
+  rewrite(
+    location: string,
+    { name, origin, paths }: RedirectingUpstream,
+    { followed: _, ...target }: RedirectTarget,
+    sent?: SentModelCall,
+  ): string {
+    // Such a client follows the redirect through the forward proxy.
+    if (target.isAbsolute) return location;
+    const from = origin + paths[target.below] + target.pathAndQuery;
+    const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
+    if (url?.origin !== origin) {
+      if (!this.#warned.has(name))
+        this.#log.warn('an upstream redirects clients to another host, where no limit applies', {
+          upstream: name,
+          origin: url?.origin ?? '',
+        });
+      this.#warned.add(name);
+      return location;
+    }
+    const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
+    this.#secret ??= randomBytes(32);
+    // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
+    // cannot distinguish them, and counts as the latest.
+    const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
+    this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
+    return path;
+  }
+}
+
+/** The call as it was sent, with the output cap that it was given. */
+function toFollowed({ read, result }: SentModelCall): RedirectedCall | undefined {
+  const { facts, endpoint } = read;
+  const { stream, background, usageSplice, body } = facts;
+  const calls = facts.calls.map((call, at) => ({
+    ...call,
+    maxOutputTokens: result.allowed[at]?.decided.outputCap ?? call.maxOutputTokens,
+    features: call.features ?? { ...UNSCANNED, codeBytes: body?.length ?? 0 },
+  }));
+  return endpoint && { endpoint, facts: { calls, stream, background, usageSplice, body: undefined } };
+}

@@ -1,0 +1,297 @@
+// Finds out what a request on the HTTP port is for: an upstream, a WebSocket, another host, or one of the sidecar's own
+// endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
+
+import type { Socket } from 'node:net';
+import { clientOfCall } from '../../../common/agent-env/clients.ts';
+import { UNKNOWN } from '../../../core/call/call.ts';
+import { rememberLast } from '../../../core/common/remember-last.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { requestProblem } from '../../../runtime/request-problem.ts';
+import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
+import { deny } from '../../call/deny.ts';
+import type { AgentRoster } from '../../identity/agent-roster.ts';
+import type { OwnRoutes } from '../../observe/views/own-views.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../protocol/providers.ts';
+import { sendResponse, toWholeResponse } from '../../protocol/response/send-response.ts';
+import { type SocketKind, socketKindOf } from '../../protocol/socket-kind.ts';
+import { TASKS_PATH } from '../../tasks/http/task-answers.ts';
+import { TaskRouter, type TaskRouterOptions } from '../../tasks/task-router.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { RequestHead } from '../../transport/http1/head.ts';
+import type {
+  Handover,
+  Messages,
+  RequestFault,
+  RequestHandler,
+  TakenConnection,
+  WholeResponse,
+} from '../../transport/http1/request-handler.ts';
+import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
+import { withDetour } from '../../upstream/detour.ts';
+import { type OwnTarget, parseTarget, type UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { NO_FACTS, RequestCaller } from './caller.ts';
+import { denialFormatOf } from './denial-format.ts';
+import { Exchange } from './exchange.ts';
+import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
+import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
+import { serveOwnRoute } from './own-routes.ts';
+import { type PersonRoutes, servePersonRoute } from './person-routes.ts';
+import type { ProxyContext } from './proxy-context.ts';
+import { RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
+import { isSigned, SignedRequests } from './signed-requests.ts';
+import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-end.ts';
+
+export type RouterOptions = TaskRouterOptions & {
+  readonly own: OwnRoutes;
+  readonly person?: PersonRoutes | undefined;
+  readonly providers: readonly Provider[];
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly signing: SigningSettings;
+  /** The agent names that are accepted in a path. */
+  readonly roster: AgentRoster;
+  /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
+  readonly openSockets?: OpenSockets | undefined;
+  /** Undefined unless the forward proxy is turned on. */
+  readonly forward?: ForwardFrontEnd | undefined;
+};
+
+/** What the HTTP port does for its router. */
+type RoutedPort = {
+  isTakingCalls(): boolean;
+  /** Starts the request, and keeps it until it has ended. */
+  track(request: TrackedRequest): void;
+};
+
+export const MAX_HEADER_BYTES = 16 * 1_024;
+
+export class RequestRouter implements RequestHandler {
+  readonly #options: RouterOptions;
+  readonly #context: ProxyContext;
+  readonly #port: RoutedPort;
+  readonly #taskRouter: TaskRouter;
+  readonly #reservations = new ReservationRoutes();
+  readonly #signed: SignedRequests;
+  readonly #forwardPort: ForwardPort;
+  readonly #parseTarget = rememberLast((method: string, url: string) =>
+    withDetour(parseTarget(this.#options.providers, method, url), this.#options),
+  );
+  /** Set by the first WebSocket. Resolves to undefined if the code cannot be loaded. */
+  #sockets: Promise<SocketFrontEnd | undefined> | undefined;
+
+  constructor(options: RouterOptions, context: ProxyContext, port: RoutedPort) {
+    this.#options = options;
+    this.#context = context;
+    this.#port = port;
+    this.#taskRouter = new TaskRouter(options, context.toolServers.protocols);
+    this.#signed = new SignedRequests(options.signing, context.maxBodyBytes);
+    this.#forwardPort = {
+      context,
+      roster: options.roster,
+      serve: (messages, target, upstream) => this.#serveUpstream(messages, target, upstream),
+      start: (request) => port.track(request),
+      deny: (messages, reason, agent) => this.#deny(messages, reason, agent),
+    };
+  }
+
+  onRequest(messages: Messages): void {
+    const { forward } = this.#options;
+    if (forward === undefined) this.#serveRequest(messages);
+    else this.#serveThrough(forward, messages);
+  }
+
+  /** The handler of a connection whose requests this front end sees first. */
+  through(frontEnd: ForwardFrontEnd): RequestHandler {
+    return {
+      onRequest: (messages) => this.#serveThrough(frontEnd, messages),
+      onFault: (fault, request) => this.onFault(fault, request),
+      onHttp2: (socket, handover) => this.onHttp2(socket, handover),
+    };
+  }
+
+  onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse {
+    return toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request));
+  }
+
+  async onHttp2(socket: Socket, handover: Handover): Promise<TakenConnection> {
+    return new (await import('../../transport/http2/http2-connection.ts')).Http2Connection(socket, handover);
+  }
+
+  /** Called at shutdown. Closes each WebSocket as soon as it has no open call. */
+  drain(): void {
+    void this.#sockets?.then((sockets) => sockets?.drain());
+  }
+
+  #serveThrough(frontEnd: ForwardFrontEnd, messages: Messages): void {
+    if (!this.#port.isTakingCalls()) this.#denyAndClose(messages, stopping(messages.connection.id));
+    else if (!frontEnd.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
+  }
+
+  #serveRequest(messages: Messages): void {
+    const { request, connection } = messages;
+    const isDenied = isSwitch(request) && !this.#opensSocket(messages);
+    if (isDenied || !this.#port.isTakingCalls()) {
+      this.#denyAndClose(messages, isDenied ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
+      return;
+    }
+    const isMet = request.expectation === undefined || request.expectation === '100-continue';
+    const problem = isMet ? requestProblem(request.fields) : 'The Expect header may only say 100-continue.';
+    if (problem === undefined) this.#route(messages);
+    else this.#deny(messages, malformed(problem));
+  }
+
+  #route(messages: Messages): void {
+    const { method, target: url } = messages.request;
+    const parsed = this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
+    const standIn = parsed.kind === 'own' ? this.#standInFor(method, parsed) : undefined;
+    const target = standIn?.target ?? parsed;
+    if (target.kind === 'invalid') {
+      this.#deny(messages, malformed(target.problem));
+      return;
+    }
+    const { agent } = target;
+    const rosterProblem = agent && this.#options.roster.problemOf(agent);
+    if (rosterProblem !== undefined) {
+      this.#deny(messages, identityInvalid(rosterProblem));
+      return;
+    }
+    if (target.kind === 'own') {
+      this.#serveOwn(messages, target);
+      return;
+    }
+    const upstream = standIn?.upstream ?? this.#options.upstreams.get(target.address);
+    if (upstream === undefined) {
+      this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
+      return;
+    }
+    if (agent !== undefined) this.#options.roster.take(agent);
+    this.#serveUpstream(messages, target, upstream);
+  }
+
+  #standInFor(method: string, target: OwnTarget) {
+    return this.#context.toolServers.protocols.map((each) => each.standInFor?.(method, target)).find(Boolean);
+  }
+
+  #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    const kind = this.#socketKindOf(messages, target, upstream);
+    if (kind !== undefined) void this.#serveSocket({ kind, messages, target, upstream });
+    else if (isSwitch(messages.request))
+      this.#denyAndClose(messages, upgradeNotForwarded(messages.request.upgrade));
+    else if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
+    else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+  }
+
+  async #serveSocket(request: SocketRequest): Promise<void> {
+    this.#sockets ??= this.#options
+      .openSockets?.(this.#context, (...call) => this.#start(...call))
+      .catch(() => undefined);
+    const sockets = await this.#sockets;
+    if (sockets !== undefined) sockets.serve(request);
+    else this.#denyAndClose(request.messages, SOCKETS_NOT_LOADED, request.target.agent);
+  }
+
+  #opensSocket(messages: Messages): boolean {
+    const target = this.#parseTarget(messages.request.method, messages.request.target);
+    if (target.kind !== 'upstream') return false;
+    const upstream = this.#options.upstreams.get(target.address);
+    return upstream !== undefined && this.#socketKindOf(messages, target, upstream) !== undefined;
+  }
+
+  /** Undefined unless the request opens a WebSocket that the sidecar serves. */
+  #socketKindOf(
+    { request, switchProtocols }: Messages,
+    target: UpstreamTarget,
+    { service }: Upstream,
+  ): SocketKind | undefined {
+    if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
+    if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
+    // After a 426 the client calls over HTTP, where its signature is renewed.
+    return isSigned(request, service) ? undefined : socketKindOf(service, target.path);
+  }
+
+  #serveOwn(messages: Messages, target: OwnTarget): void {
+    const { person } = this.#options;
+    if (person !== undefined && servePersonRoute(person, messages)) return;
+    const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    const start = (to: UpstreamTarget, upstream: Upstream): void => {
+      if (to.agent !== undefined) this.#options.roster.take(to.agent);
+      this.#start(messages, to, upstream);
+    };
+    if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
+    else if (target.path.startsWith(RESERVATIONS_PATH))
+      this.#reservations.serve(messages, target, { start, deny });
+    else serveOwnRoute(this.#options, messages, target, deny);
+  }
+
+  #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
+    const exchange = new Exchange(this.#context, messages, target, upstream);
+    this.#port.track(exchange);
+    return exchange;
+  }
+
+  /** Starts a request to a provider. One with an AWS signature is checked first. */
+  #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    if (!isSigned(messages.request, upstream.service)) {
+      this.#start(messages, target, upstream);
+      return;
+    }
+    const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    this.#signed.admit(messages, upstream, {
+      isForUpstream: target.isAbsolute === true,
+      deny: denyCall,
+      start: (checked, signing) =>
+        this.#port.isTakingCalls()
+          ? this.#start(checked, target, signing)
+          : denyCall(stopping(messages.connection.id)),
+    });
+  }
+
+  #denyAndClose(messages: Messages, reason: Denial, agent?: string): void {
+    messages.response.keepsAlive = false;
+    this.#deny(messages, reason, agent);
+  }
+
+  #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
+    sendResponse(response, this.#toDenialResponse(reason, request, agent));
+  }
+
+  /**
+   * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
+   */
+  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
+    const { clock } = this.#context;
+    const call = new RequestCaller(this.#context, { fields: [] }, { agent }).identify(NO_TARGET, {
+      facts: NO_FACTS,
+    });
+    const { decisionId } = deny(this.#context, { call, denial: reason });
+    const toDenialResponse = denialFormatOf(
+      this.#options.upstreams,
+      request?.method ?? '',
+      request?.target ?? '',
+    );
+    const form = clientOfCall(request && fieldValue(request.fields, 'user-agent'))?.denials?.[reason.class];
+    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1, form });
+  }
+}
+
+const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
+
+/** An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it. */
+function isSwitch({ method, upgrade = 'h2c' }: RequestHead): boolean {
+  return method === 'CONNECT' || upgrade.toLowerCase() !== 'h2c';
+}
+
+function describeMissing(name: string): string {
+  const provider = PROVIDERS.find((each) => each.name === name);
+  if (provider === undefined) return 'There is no upstream of this name; add it with --upstream NAME=URL.';
+  const [variable] = provider.baseUrlVariables;
+  const otherFix = variable === undefined ? '' : `, or with ${variable} set`;
+  return `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL${otherFix}.`;
+}
+
+const FAULTS: Readonly<Record<RequestFault, string>> = {
+  malformed: 'The request is not well-formed HTTP/1.1.',
+  'too-large': `The headers are larger than ${MAX_HEADER_BYTES} bytes.`,
+  'too-slow': 'The request did not arrive in time.',
+};

@@ -1,0 +1,124 @@
+// The routes for tools that run inside the caller, which `limited()` of the clients uses (ADR 63). A reservation is an
+// ordinary exchange with a stand-in upstream, whose answer lasts as long as the tool runs.
+//
+// - POST /v1/reservations?tool=NAME takes the arguments of the call. 201 allows it, and that response stays open.
+// - POST /v1/reservations/ID takes how the call ended, and ends that response. So does closing its connection.
+
+import { UNKNOWN } from '../../../core/call/call.ts';
+import { namesOfTool } from '../../../core/call/tool-name.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { toToolResultText } from '../../../core/denial/tool-result.ts';
+import { NAME } from '../../../runtime/name-parsers.ts';
+import { malformed } from '../../call/denials.ts';
+import { toDenialResponse } from '../../protocol/http/denial-response.ts';
+import type { CallFacts, Service } from '../../protocol/protocol.ts';
+import { IN_BODY } from '../../protocol/providers.ts';
+import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import type { ResponseHandler } from '../../transport/http1/dispatcher.ts';
+import { NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import { createStandIn, STAND_IN, toStandInTarget } from '../../upstream/stand-in.ts';
+import type { OwnTarget, UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { NO_FACTS } from './caller.ts';
+import { unknownRoute } from './http-denials.ts';
+import { isAmount, parseToolReport, type ToolReport, toReportedCharge } from './tool-report.ts';
+
+export const RESERVATIONS_PATH = '/v1/reservations';
+
+/** The conventions of the clients. A model reads their denials as the result of its tool call. */
+export const RESERVATION_SERVICE: Service = {
+  version: '',
+  freePosts: [],
+  sessionNames: [IN_BODY],
+  keyHeaders: [],
+  timeoutHeaders: ['flyball-timeout'],
+  retryCountHeader: 'flyball-retry-count',
+  protocol: {
+    route: () => ({ kind: 'unparsed', paid: false, tools: [] }),
+    toDenialResponse: (denial, context) => toDenialResponse(denial, context, toToolResultText),
+  },
+};
+
+const MAX_REPORT_BYTES = 1_024;
+
+const NOT_POST = unknownRoute(`${RESERVATIONS_PATH} takes only POST.`);
+const NOT_OPEN = { title: 'Not Found', status: 404, detail: 'No reservation of this id is open.' };
+
+/** What the proxy does for these routes. */
+export type ReservationActions = {
+  start(target: UpstreamTarget, upstream: Upstream): void;
+  deny(reason: Denial): void;
+};
+
+/** Serves both routes, and knows the open reservations. */
+export class ReservationRoutes {
+  readonly #open = new Map<string, (report: ToolReport) => void>();
+
+  /** Serves a request whose path begins with `RESERVATIONS_PATH`. */
+  serve(messages: Messages, target: OwnTarget, actions: ReservationActions): void {
+    if (messages.request.method !== 'POST') actions.deny(NOT_POST);
+    else if (target.path === RESERVATIONS_PATH) this.#reserve(messages, target, actions);
+    else this.#settle(messages, target.path.slice(RESERVATIONS_PATH.length + 1), actions);
+  }
+
+  #reserve({ request, response }: Messages, target: OwnTarget, actions: ReservationActions): void {
+    const query = parseQuery(new URLSearchParams(/\?.*/.exec(request.target)?.[0]));
+    if (typeof query === 'string') {
+      actions.deny(malformed(query));
+      return;
+    }
+    const { name, facts } = query;
+    let report: ToolReport = { outcome: 'cancelled' };
+    const declared: CallFacts = {
+      ...facts,
+      reported: (ranMs) => toReportedCharge({ costUsd: facts.costUsd, ...report }, ranMs),
+    };
+    const id = crypto.randomUUID();
+    const open = (handler: ResponseHandler): void => {
+      this.#open.set(id, (given) => {
+        report = given;
+        if (given.outcome === 'complete') handler.onEnd(NO_BYTES, NO_FIELDS);
+        else if (given.outcome === 'failed') handler.onError(new Error('the tool has failed'));
+        else response.destroy();
+      });
+      // Only the head of an event stream is sent before its first bytes.
+      const fields = ['content-type', 'text/event-stream', 'reservation-id', id];
+      handler.onHead({ status: 201, reason: 'Created', fields });
+    };
+    const dispatcher = createStandIn(open, () => this.#open.delete(id));
+    const upstream = { ...STAND_IN, service: RESERVATION_SERVICE, name, dispatcher, declared };
+    actions.start(toStandInTarget(target, name), upstream);
+  }
+
+  #settle({ body, response }: Messages, id: string, { deny }: ReservationActions): void {
+    body.watch(() => {
+      const isTooLarge = body.waitingBytes > MAX_REPORT_BYTES;
+      if (!body.isComplete && !isTooLarge) return;
+      body.unwatch();
+      const report = parseToolReport(isTooLarge ? '' : body.take().toString());
+      if (typeof report === 'string') {
+        deny(malformed(report));
+        return;
+      }
+      const end = this.#open.get(id);
+      this.#open.delete(id);
+      end?.(report);
+      sendResponse(response, end ? toJsonResponse(200, {}) : toJsonResponse(404, NOT_OPEN));
+    });
+  }
+}
+
+/** The call that a query declares, and the name of its upstream. If it is invalid, one sentence about the problem. */
+function parseQuery(query: URLSearchParams): { readonly name: string; readonly facts: CallFacts } | string {
+  const [tool, name = UNKNOWN, user, session, price] = ['tool', 'upstream', 'user', 'session', 'costUsd'].map(
+    (key) => query.get(key) || undefined,
+  );
+  const costUsd = price === undefined ? undefined : Number(price);
+  if (tool === undefined) return 'The name of the tool is missing: send it as ?tool=NAME.';
+  if (!NAME.test(name))
+    return 'The upstream is not a name: use letters, digits, ".", "_" and "-", at most 63.';
+  if (!isAmount(costUsd ?? 0)) return 'costUsd must be a number of dollars of at least 0, or be left out.';
+  return { name, facts: { ...NO_FACTS, kind: 'Tool', tools: namesOfTool(tool), user, session, costUsd } };
+}

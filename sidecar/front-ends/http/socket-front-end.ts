@@ -1,0 +1,27 @@
+// The interface between the HTTP port and the front end for WebSockets (../websocket/).
+
+import type { SocketKind } from '../../protocol/socket-kind.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { UpstreamTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { ProxyContext } from './proxy-context.ts';
+
+/** A request to open a WebSocket. */
+export type SocketRequest = {
+  readonly kind: SocketKind;
+  readonly messages: Messages;
+  readonly target: UpstreamTarget;
+  readonly upstream: Upstream;
+};
+
+/** Starts an `Exchange`, which the HTTP port tops up, interrupts and drains like all others. */
+export type StartExchange = (messages: Messages, target: UpstreamTarget, upstream: Upstream) => unknown;
+
+export interface SocketFrontEnd {
+  /** Responds to the request, and serves the socket if it opens. */
+  serve(request: SocketRequest): void;
+  /** Called at shutdown. Closes each socket as soon as it has no open call. */
+  drain(): void;
+}
+
+export type OpenSockets = (context: ProxyContext, start: StartExchange) => Promise<SocketFrontEnd>;

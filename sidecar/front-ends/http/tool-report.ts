@@ -1,0 +1,64 @@
+// What a client reports of a tool that it has run itself, and what that call is charged.
+
+import { type CallCost, STRENGTHS } from '../../../core/call/cost.ts';
+import { countedTokens } from '../../../core/call/counted-tokens.ts';
+import { UNIT_INDEX } from '../../../core/call/unit.ts';
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
+import { actualOf } from '../../../core/decide/settlement.ts';
+import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
+import type { CallFacts, ReportedCharge } from '../../protocol/protocol.ts';
+
+const OUTCOMES = ['complete', 'failed', 'cancelled'] as const;
+const AMOUNTS = ['computeMs', 'costUsd', 'inputTokens', 'outputTokens'] as const;
+
+/** The largest amount. In micro-dollars, sums of several still stay exact in a double. */
+const MAX_AMOUNT = 1e9;
+
+/** How a call ended, and what it used. Without `computeMs`, it ran for as long as its reservation was open. */
+export type ToolReport = { readonly outcome: (typeof OUTCOMES)[number] } & {
+  readonly [Name in (typeof AMOUNTS)[number]]?: number | undefined;
+};
+
+/** Parses a report; unknown fields are ignored. If it is invalid, returns one sentence about the problem. */
+export function parseToolReport(text: string): ToolReport | string {
+  const json = parseJsonText(text);
+  if (!isMap(json) || !OUTCOMES.some((outcome) => outcome === json.outcome))
+    return 'The report must be a JSON object of at most 1 KiB whose outcome is complete, failed or cancelled.';
+  const wrong = AMOUNTS.find((name) => json[name] !== undefined && !isAmount(json[name]));
+  if (wrong !== undefined) return `${wrong} must be a number from 0 to ${MAX_AMOUNT}, or be left out.`;
+  return json as ToolReport; // Each of its fields was checked.
+}
+
+/** Whether a client may declare or report this amount. */
+export function isAmount(value: unknown): boolean {
+  return typeof value === 'number' && value >= 0 && value <= MAX_AMOUNT;
+}
+
+/** The cost of a tool call, with the price that its client has declared. Undefined for any other call. */
+export function toolCostOf(tool: MeteredTool | undefined, { costUsd }: CallFacts): CallCost | undefined {
+  if (tool === undefined || costUsd === undefined) return tool?.cost;
+  const cost = Array.from(tool.cost);
+  for (const block of STRENGTHS) cost[block + UNIT_INDEX.USD] = toMicros(costUsd);
+  return cost;
+}
+
+function toMicros(usd: number): number {
+  return Math.round(usd * 1e6);
+}
+
+/** The charge for one tool call with this report, whose reservation was open for `ranMs`. */
+export function toReportedCharge(report: ToolReport, ranMs: number): ReportedCharge {
+  const { computeMs = ranMs, costUsd, inputTokens, outputTokens } = report;
+  const usage = {
+    inputTokens: Math.ceil(inputTokens ?? 0),
+    cacheReadTokens: 0,
+    cacheWriteTokens: 0,
+    outputTokens: Math.ceil(outputTokens ?? 0),
+  };
+  const spendMicros = costUsd === undefined ? undefined : toMicros(costUsd);
+  const actual = actualOf({ kind: 'used', tokens: countedTokens(usage), spendMicros });
+  actual[UNIT_INDEX.ToolCalls] = 1;
+  actual[UNIT_INDEX.ComputeSeconds] = computeMs;
+  return { actual, usage: (inputTokens ?? outputTokens) === undefined ? undefined : usage, spendMicros };
+}

@@ -1,0 +1,187 @@
+// Finds the calls in requests to tool servers, in whichever protocol they are (tool-protocol.ts), and ends the requests
+// that their clients cancel.
+
+import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { inSlices, type Steps } from '../../../runtime/slices.ts';
+import type { Governor } from '../../call/governor.ts';
+import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
+import { mayBeJson, readJsonInSteps } from '../../protocol/http/json-body.ts';
+import { scanOf } from '../../protocol/json/json-outline.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { fieldValue } from '../../transport/http1/fields.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { NO_FACTS } from './caller.ts';
+import {
+  type IdentifiedRequest,
+  type ToolBody,
+  ToolHead,
+  type ToolProtocol,
+  type ToolRequest,
+} from './tool-protocol.ts';
+
+/** `body` is undefined if it was not looked at. */
+export type ToolRead = (request: ToolRequest, body: ToolBody | undefined) => void;
+
+/** The requests of one agent to one upstream that have one of these names. See `ToolMessage.cancels`. */
+export type Cancellation = {
+  readonly agent: string;
+  readonly upstream: Upstream;
+  readonly names: readonly string[];
+};
+
+/** The response to a request that is ended early. A broken connection would end the whole session in some clients. */
+export const NO_EVENTS: HttpResponse = {
+  status: 200,
+  headers: [['content-type', 'text/event-stream']],
+  body: '',
+};
+
+export type ToolServersOptions = {
+  readonly toolProtocols: readonly ToolProtocol[];
+  readonly governor: Governor;
+  readonly maxBodyBytes: number;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+type OpenRequests = { all(): readonly { readonly isHeld: boolean; cancelIf(given: Cancellation): void }[] };
+
+/** The body of a declared call is its arguments, in no protocol. */
+const DECLARED: readonly ToolProtocol[] = [
+  { needsBody: () => true, needsWholeBody: () => true, read: () => undefined },
+];
+
+/** The most upstreams that UNREAD_MODEL names. It is bounded because clients of the forward proxy choose them. */
+const MAX_UNREAD_MODELS = 100;
+
+const UNREAD_MODEL =
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
+
+export class ToolServers {
+  readonly protocols: readonly ToolProtocol[];
+  readonly #options: ToolServersOptions;
+  readonly #open: OpenRequests;
+  readonly #unreadModels = new Set<string>();
+
+  constructor(options: ToolServersOptions, open: OpenRequests) {
+    this.protocols = options.toolProtocols;
+    this.#options = options;
+    this.#open = open;
+  }
+
+  /**
+   * Calls `done` at most once, possibly after the client has disconnected. A plain HTTP body is read only if a policy
+   * limits tools. To read a request again, pass the body of the last reading as `earlier`.
+   */
+  read(
+    request: IdentifiedRequest,
+    tools: readonly string[],
+    earlier: ToolBody | undefined,
+    done: ToolRead,
+  ): void {
+    const { governor, maxBodyBytes: maxBytes } = this.#options;
+    const { messages, upstream } = request;
+    const { framing } = messages.request;
+    const head = new ToolHead(governor, request, upstream.declared ?? { ...NO_FACTS, tools });
+    const protocols = upstream.declared ? DECLARED : this.protocols;
+    const read = (body?: ToolBody): void =>
+      inSlices(toRequest(protocols, head, body), messages.connection, (found) => done(found, body));
+    const needsBody = (): boolean => protocols.some((protocol) => protocol.needsBody(head));
+    const needsWhole = (): boolean => protocols.some((protocol) => protocol.needsWholeBody?.(head));
+    // If the body cannot change the decision, a client that waits for 100 Continue is denied without sending it.
+    const isDecidedByHead = (): boolean =>
+      !needsBody() &&
+      !needsWhole() &&
+      ((framing !== 'chunked' && framing > maxBytes) || head.isRestricted(head.plain));
+    if (framing === 0 || earlier?.sent !== undefined) read(earlier);
+    else if (messages.body.isWithheld && isDecidedByHead())
+      done({ calls: [{ ...head.plain, args: UNREADABLE_ARGS }] }, undefined);
+    else if (governor.active.limitsTools || needsBody())
+      readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !needsWhole() }, read);
+    else done({ calls: [head.plain] }, undefined);
+  }
+
+  /** Ends the matching open requests as if their clients had disconnected. */
+  cancel(cancellation: Cancellation): void {
+    // Cancel held calls first. Otherwise a cancelled running call would give them its slot.
+    const open = this.#open.all();
+    for (const request of [...open.filter(({ isHeld }) => isHeld), ...open]) request.cancelIf(cancellation);
+  }
+
+  /**
+   * Warns once that a tool server is known to serve models, or receives what looks like a model call while a rule needs
+   * to see models' answers.
+   */
+  warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
+    if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
+    this.#unreadModels.add(name);
+    this.#options.log.warn(whyUnmetered ?? UNREAD_MODEL, { upstream: name });
+  }
+}
+
+function* toRequest(protocols: readonly ToolProtocol[], head: ToolHead, body?: ToolBody): Steps<ToolRequest> {
+  for (const protocol of protocols) {
+    const read = protocol.read(head, body);
+    const request = read !== undefined && Symbol.iterator in read ? yield* read : read;
+    if (request !== undefined) return request;
+  }
+  return { calls: [head.toPlain(body)] };
+}
+
+/** Content types of record streams. The client may wait for the reply to one record before it sends the next. */
+const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
+
+/** Matches other charsets. In UTF-7, which some servers decode, plain ASCII can encode other letters. */
+const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
+
+/** After a pause this long, the client is assumed to be waiting for a response. */
+const DUPLEX_PAUSE_MS = 1_000;
+
+/**
+ * A body that may be JSON is read whole, whatever its content type. Uploads and streams are passed through. Calls `done`
+ * at most once, possibly after the client has disconnected. `maxBytes` bounds the body both as sent and as
+ * decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
+ */
+export function readToolBody(
+  { request, body, connection }: Messages,
+  { maxBytes, mayBeDuplex }: { readonly maxBytes: number; readonly mayBeDuplex: boolean },
+  done: (body: ToolBody) => void,
+): void {
+  const type = fieldValue(request.fields, 'content-type') ?? '';
+  const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  const isPlain = toCoding(encoding) === 'identity';
+  const isUnbounded = body.framing === 'chunked' ? RECORD_STREAM.test(type) : body.framing > maxBytes;
+  const parse = (sent: Buffer, seen: Buffer | undefined): void =>
+    inSlices(toToolBody(sent, seen, type), connection, done);
+  const parseWhole = (sent: Buffer): void => {
+    if (isPlain) parse(sent, sent);
+    else
+      void decodeRequestBody(sent, encoding, maxBytes).then((decoded) =>
+        parse(sent, decoded.kind === 'decoded' ? decoded.body : undefined),
+      );
+  };
+  const flowOn = (): void => {
+    body.unwatch();
+    done({
+      sent: undefined,
+      seen: isPlain && body.waitingBytes > 0 ? body.peek() : undefined,
+      json: undefined,
+    });
+  };
+  let pause: NodeJS.Timeout | undefined;
+  body.watch(() => {
+    clearTimeout(pause);
+    const flowsOn = isUnbounded || body.waitingBytes > maxBytes || (isPlain && !mayBeJson(body.peek()));
+    if (flowsOn && body.waitingBytes > 0) flowOn();
+    else if (body.isComplete) {
+      body.unwatch();
+      inSlices(body.takeInSteps(), connection, parseWhole);
+    } else if (mayBeDuplex) pause = setTimeout(flowOn, DUPLEX_PAUSE_MS).unref();
+  }, maxBytes);
+}
+
+function* toToolBody(sent: Buffer, seen: Buffer | undefined, type: string): Steps<ToolBody> {
+  const isReadable = seen !== undefined && !OTHER_CHARSET.test(type);
+  return { sent, seen, json: isReadable ? yield* readJsonInSteps(yield* scanOf(seen)) : undefined };
+}

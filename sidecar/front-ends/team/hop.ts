@@ -1,0 +1,116 @@
+// What the relay and the gate have in common: each takes a request, and passes it on to the next hop.
+//
+// A request is executed at most once. The relay sends its head with `Expect: 100-continue`, and the gate passes
+// nothing on before the body begins. So the relay may send it again after any failure before the 100, and after a
+// response with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
+
+import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { PROVIDERS } from '../../protocol/providers.ts';
+import { toWholeResponse } from '../../protocol/response/send-response.ts';
+import { type Fields, toFieldLines, withoutFields } from '../../transport/http1/fields.ts';
+import { toRelayDenial } from '../http/denial-format.ts';
+
+/** Carries the member's token from the relay to the gate. */
+export const TOKEN_HEADER = 'flyball-user-token';
+/** Marks a request that has no body. The relay gives it an empty one, so that the gate has something to wait for. */
+export const NO_BODY_HEADER = 'flyball-no-body';
+/** Marks a response to a request that was certainly not executed, because the server stops. */
+export const RESEND_HEADER = 'flyball-resend';
+
+const HOP_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'upgrade', 'expect'];
+const SERVICES = new Map(PROVIDERS.map((service) => [service.name, { service }]));
+
+/** A request with its response. */
+export type Hop = {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  /** The request opens a WebSocket. */
+  readonly isSocket: boolean;
+};
+
+export const SERVER_OPTIONS = {
+  // The sidecar has the timeouts for bodies. The idle timeout is its own, for the same reason.
+  requestTimeout: 0,
+  headersTimeout: 20_000,
+  keepAliveTimeout: 65_000,
+  // Other offers, such as h2c, may be ignored (RFC 9110, 7.8).
+  shouldUpgradeCallback: (request: IncomingMessage) =>
+    request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request),
+};
+
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0;
+}
+
+/** Passes the requests and the WebSocket handshakes of a server to `serve`. */
+export function serveHops(server: Server, serve: (hop: Hop) => void): void {
+  server.on('request', (request, response) => serve({ request, response, isSocket: false }));
+  server.on('upgrade', (request, _stream, early) => {
+    const { socket } = request;
+    const response = new ServerResponse(request);
+    response.shouldKeepAlive = false;
+    response.assignSocket(socket);
+    response.once('finish', () => socket.destroySoon());
+    socket.on('error', () => undefined).on('drain', () => response.emit('drain'));
+    socket.unshift(early);
+    serve({ request, response, isSocket: true });
+  });
+}
+
+/** The request's headers for the next hop, without those of these lower-case names. */
+export function nextFields({ request, isSocket }: Hop, without: readonly string[]): string[] {
+  const named = (request.headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
+  // A body that lost its framing would be read as a further request.
+  const ofHop = named.filter((name) => name !== 'content-length' && name !== 'transfer-encoding');
+  const fields = withoutFields(request.rawHeaders, [...HOP_HEADERS, ...ofHop, ...without]);
+  return isSocket ? [...fields, 'connection', 'Upgrade', 'upgrade', 'websocket'] : fields;
+}
+
+/** Ends `sent` when the client has left, or has been answered before its body was sent. */
+export function abortWithClient({ request, response }: Hop, sent: ClientRequest): void {
+  const abort = (): void => {
+    if (!response.writableFinished || !sent.writableEnded) sent.destroy();
+    request.unpipe().resume();
+  };
+  response.once('close', abort);
+  sent.once('close', () => response.headersSent || response.off('close', abort));
+}
+
+/** Streams the answer to the client, at the client's pace. An answer that breaks off breaks off for the client too. */
+export function passAnswer({ response }: Hop, answer: IncomingMessage, more: Fields = []): void {
+  const fields = withoutFields(answer.rawHeaders, [...HOP_HEADERS, 'transfer-encoding', 'trailer']);
+  // Node flushes a head in the socket's encoding, and UTF-8 would change the bytes of its values.
+  response.socket?.setDefaultEncoding('latin1');
+  response.writeHead(answer.statusCode ?? 502, [...fields, ...more]).flushHeaders();
+  answer.once('error', () => response.socket?.destroySoon());
+  answer.once('end', () => {
+    response.addTrailers(answer.trailers);
+    response.end();
+  });
+  answer.pipe(response, { end: false });
+}
+
+/** Passes the 101 on, and then all bytes in both directions. */
+export function passSocket({ request }: Hop, answer: IncomingMessage, next: Duplex, early: Buffer): void {
+  const { socket } = request;
+  socket.write(`HTTP/1.1 101 Switching Protocols\r\n${toFieldLines(answer.rawHeaders)}\r\n`, 'latin1');
+  next.unshift(early);
+  next.on('error', () => undefined).once('close', () => socket.destroySoon());
+  socket.once('close', () => next.end(() => next.destroy()));
+  socket.pipe(next).pipe(socket);
+}
+
+/** Sends a whole response of this hop's own. */
+export function respond({ request, response }: Hop, answer: HttpResponse, more: Fields = []): void {
+  const { status, fields, body } = toWholeResponse(answer);
+  response.writeHead(status, [...fields, ...more]).end(body);
+  request.unpipe().resume();
+}
+
+/** Denies in the error format of the API that was called. No sidecar has decided, so there is no decision id. */
+export function denyHop(hop: Hop, denial: Denial, more?: Fields): void {
+  respond(hop, toRelayDenial(SERVICES, hop.request.method ?? '', hop.request.url ?? '', denial), more);
+}

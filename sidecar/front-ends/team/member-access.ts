@@ -1,0 +1,95 @@
+// Who may call a team server: the user of a valid token or client certificate that is not revoked.
+
+import type { IncomingMessage } from 'node:http';
+import type { TLSSocket } from 'node:tls';
+import { CLEAN_ID } from '../../../core/call/call.ts';
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { parseUserKeys } from '../../identity/user-keys.ts';
+import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import { TOKEN_HEADER } from './hop.ts';
+import type { ServerSettings } from './settings.ts';
+import { type Watching, watchFiles } from './watched-files.ts';
+
+/** `id` is the token's `jti`, or the certificate's serial number. */
+export type Member = { readonly user: string; readonly id: string | undefined };
+
+export type MemberAccess = {
+  /** The member who makes the request, or a sentence on why there is none. Never rejects. */
+  memberOf(request: IncomingMessage): Promise<Member | string>;
+  isRevoked(member: Member): boolean;
+};
+
+const NO_CREDENTIAL =
+  'This team server needs a token or a client certificate: start the agent with flyball run --join URL --token FILE.';
+const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
+
+/** Follows the files of the user keys and of --revoked. Throws a Problem (INVALID) if one cannot be used. */
+export async function openMemberAccess(
+  settings: SidecarSettings & ServerSettings,
+  watching: Watching,
+): Promise<MemberAccess> {
+  const clock = createClock();
+  const { userKeys = '' } = settings;
+  const tokens = await watchFiles(
+    [settings.userKeys],
+    ([text]) =>
+      text === undefined ? undefined : createUserTokens(settings, parseUserKeys(text, userKeys), clock),
+    watching,
+  );
+  const revoked = await watchFiles([settings.revoked], ([text = '']) => parseRevoked(text), watching);
+  const isRevoked = ({ user, id }: Member): boolean =>
+    revoked.current.has(plain(user)) || (id !== undefined && revoked.current.has(plain(id)));
+  return {
+    isRevoked,
+    memberOf: async ({ headers, socket }) => {
+      const token = headers[TOKEN_HEADER];
+      const member =
+        typeof token === 'string'
+          ? await ofToken(token, tokens.current)
+          : ofCertificate(socket as TLSSocket, clock.wallMs()); // The gate has no other sockets.
+      return typeof member !== 'string' && isRevoked(member)
+        ? 'Your access is revoked: ask the owner of the team server.'
+        : member;
+    },
+  };
+}
+
+async function ofToken(token: string, tokens: UserTokens | undefined): Promise<Member | string> {
+  const check = await tokens?.check(token);
+  if (check?.kind !== 'verified') return check?.detail ?? NO_TOKENS;
+  const { jti } = mapOf(parseJsonText(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
+  return { user: check.user, id: typeof jti === 'string' ? jti : undefined };
+}
+
+function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
+  // It is null once the socket has closed, and empty if the client has sent none.
+  const certificate = socket.getPeerCertificate();
+  if (certificate?.raw === undefined) return NO_CREDENTIAL;
+  if (!socket.authorized) return `The client certificate is not accepted (${socket.authorizationError}).`;
+  // A connection may last longer than its certificate.
+  if (Date.parse(certificate.valid_to) < nowMs) return 'The client certificate has expired.';
+  const user = certificate.subject?.CN;
+  return typeof user === 'string' && CLEAN_ID.test(user)
+    ? { user, id: certificate.serialNumber }
+    : 'The client certificate must name its user in one common name (CN).';
+}
+
+/** Each line counts as it is, and without a comment. So neither reading of a `#` lets anyone in. */
+function parseRevoked(text: string): ReadonlySet<string> {
+  const lines = text.split('\n').flatMap((line) => [line, line.replace(/\s#.*/, '')]);
+  const names = lines.map((line) => plain(line).replace(/^serial=/, ''));
+  const serials = names.filter((name) => /^[\da-f:]+$/.test(name)).map((name) => name.replaceAll(':', ''));
+  return new Set([...names, ...serials].filter((name) => name !== ''));
+}
+
+/** A revocation must not fail on what its writer cannot see. */
+function plain(name: string): string {
+  return name
+    .replace(/\p{Cf}/gu, '')
+    .normalize()
+    .trim()
+    .toLowerCase();
+}

@@ -1,0 +1,38 @@
+// Usage totals that are also kept for each verified user, so that a member sees its own usage and nobody else's.
+
+import type { Call } from '../../../core/call/call.ts';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { type UsageRow, UsageTotals } from '../../observe/records/usage-totals.ts';
+
+/** Beyond this, the totals of the user who has not called for the longest time are dropped. */
+const MAX_USERS = 1_000;
+
+export class MemberTotals extends UsageTotals {
+  readonly #byUser = new BoundedMap<UsageTotals>(MAX_USERS);
+
+  override decided(...event: Parameters<UsageTotals['decided']>): void {
+    super.decided(...event);
+    this.#totalsOf(event[0])?.decided(...event);
+  }
+
+  override denied(...event: Parameters<UsageTotals['denied']>): void {
+    super.denied(...event);
+    this.#totalsOf(event[0])?.denied(...event);
+  }
+
+  override settled(...event: Parameters<UsageTotals['settled']>): void {
+    super.settled(...event);
+    this.#totalsOf(event[0])?.settled(...event);
+  }
+
+  rowsOf(user: string): UsageRow[] {
+    return this.#byUser.get(user)?.rows() ?? [];
+  }
+
+  #totalsOf({ user, userVerified }: Call): UsageTotals | undefined {
+    if (!userVerified) return undefined;
+    const totals = this.#byUser.get(user) ?? new UsageTotals();
+    this.#byUser.setNewest(user, totals);
+    return totals;
+  }
+}

@@ -1,0 +1,44 @@
+// A member's own usage and decisions.
+
+import { randomBytes } from 'node:crypto';
+import type { CallRecords } from '../../observe/records/call-records.ts';
+import type { UsageView } from '../../observe/views/own-views.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { toJsonResponse } from '../../protocol/response/send-response.ts';
+import type { MemberTotals } from './member-totals.ts';
+
+export type MemberViews = {
+  /** `agent` is undefined if the path names none. */
+  usage(user: string, agent: string | undefined, openCalls: number): HttpResponse;
+  /** Another user's decision is not found. */
+  decision(user: string, id: string): HttpResponse;
+};
+
+const NOT_FOUND = {
+  title: 'Not Found',
+  status: 404,
+  detail: 'No decision of yours with this id is remembered.',
+};
+
+export function createMemberViews(
+  sidecar: Pick<CallRecords, 'usage' | 'decision'>,
+  totals: MemberTotals,
+  usualAgent: string,
+): MemberViews {
+  // Totals begin again after a restart. By this name a run knows not to subtract the earlier ones.
+  const pod = `team-${randomBytes(8).toString('hex')}`;
+  return {
+    usage: (user, named, openCalls) => {
+      const agent = named ?? usualAgent;
+      // Reading the sidecar's totals records the calls that are still pending.
+      sidecar.usage();
+      const usage = totals.rowsOf(user).filter((row) => row.agent === agent);
+      return toJsonResponse(200, { agent, pod, openCalls, usage } satisfies UsageView);
+    },
+    decision: (user, id) => {
+      const entry = sidecar.decision(id);
+      const isOwn = entry?.decision.userVerified === true && entry.decision.user === user;
+      return isOwn ? toJsonResponse(200, entry) : toJsonResponse(404, NOT_FOUND);
+    },
+  };
+}

@@ -1,0 +1,195 @@
+// The relay of `flyball run --join https://HOST`: a port on loopback that stands for the team server, so that agents
+// need to know neither TLS nor tokens. It waits while the server restarts.
+
+import { createServer } from 'node:http';
+import type { Readable, Writable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import { unavailable } from '../../../core/decide/deny.ts';
+import { listen } from '../../../runtime/listen.ts';
+import { requestProblem } from '../../../runtime/request-problem.ts';
+import { malformed } from '../../call/denials.ts';
+import {
+  abortWithClient,
+  denyHop,
+  type Hop,
+  hasBody,
+  NO_BODY_HEADER,
+  nextFields,
+  passAnswer,
+  passSocket,
+  RESEND_HEADER,
+  SERVER_OPTIONS,
+  serveHops,
+  TOKEN_HEADER,
+} from './hop.ts';
+import { describeFailure, openServerLink, type ServerLink } from './server-link.ts';
+import type { MemberSettings } from './settings.ts';
+
+/** Longer than the drain and the start of a server in deploy/, and shorter than the 300 s of Node's `fetch`. */
+const MAX_WAIT_MS = 180_000;
+const FIRST_PAUSE_MS = 50;
+const MAX_PAUSE_MS = 1_000;
+/** The time for the server to take a request. A connection may be dead without a sign, as after the laptop slept. */
+const CONTINUE_MS = 10_000;
+/** The same for a WebSocket, whose handshake includes that of the provider. */
+const HANDSHAKE_MS = 60_000;
+const MAX_KEPT_BYTES = 128 * 2 ** 20;
+
+export type TeamRelay = { readonly url: URL; close(): void };
+
+type RelayContext = {
+  readonly link: ServerLink;
+  readonly room: Room;
+  readonly maxWaitMs: number;
+  /** Reports why a request waits, or with undefined that the server has answered. */
+  waiting(cause: string | undefined): void;
+};
+
+/** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
+export async function startRelay(
+  server: URL,
+  settings: Partial<MemberSettings>,
+  say: (sentence: string) => void,
+  maxWaitMs = MAX_WAIT_MS,
+): Promise<TeamRelay> {
+  const stopped = new AbortController();
+  const link = await openServerLink(server, settings, { signal: stopped.signal, say });
+  let isWaiting = false;
+  const waiting = (cause: string | undefined): void => {
+    if (isWaiting === (cause !== undefined)) return;
+    isWaiting = !isWaiting;
+    say(isWaiting ? `calls wait for the team server: ${cause}` : 'the team server answers again');
+  };
+  const context = { link, room: { freeBytes: MAX_KEPT_BYTES }, maxWaitMs, waiting };
+  const own = createServer(SERVER_OPTIONS);
+  const sockets = new Set<{ destroy(): void }>();
+  own.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
+  serveHops(own, (hop) => void relay(hop, context).catch(() => hop.response.destroy()));
+  const port = await listen(own, '127.0.0.1', 0);
+  const close = (): void => {
+    stopped.abort();
+    own.close();
+    for (const socket of sockets) socket.destroy();
+    link.close();
+  };
+  return { url: new URL(`http://127.0.0.1:${port}`), close };
+}
+
+async function relay(hop: Hop, context: RelayContext): Promise<void> {
+  // A page in a browser must not call with the member's token.
+  const problem = requestProblem(hop.request.rawHeaders);
+  if (problem !== undefined) return denyHop(hop, malformed(problem));
+  const body = new BufferedBody(hop.request, context.room);
+  let firstFailureMs: number | undefined;
+  try {
+    for (let pauseMs = FIRST_PAUSE_MS; !hop.request.socket.destroyed; pauseMs *= 2) {
+      const cause = await attempt(hop, body, context);
+      if (cause === undefined || hop.request.socket.destroyed) return;
+      context.waiting(cause);
+      firstFailureMs ??= performance.now();
+      if (performance.now() - firstFailureMs >= context.maxWaitMs) {
+        const detail = `The team server at ${context.link.origin} is unavailable: ${cause}.`;
+        return denyHop(hop, unavailable('SHUTTING_DOWN', hop.request.socket.remotePort ?? 0, detail));
+      }
+      await pause(Math.min(pauseMs, MAX_PAUSE_MS));
+    }
+  } finally {
+    body.drop();
+  }
+}
+
+/** Sends the request once. Resolves to the cause if it was certainly not executed and can be sent again. */
+function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext): Promise<string | undefined> {
+  const { request, response, isSocket } = hop;
+  const sent = link.send(request.method ?? '', request.url ?? '', toServerFields(hop));
+  const timer = setTimeout(() => sent.destroy(new Error()), isSocket ? HANDSHAKE_MS : CONTINUE_MS);
+  abortWithClient(hop, sent);
+  let state: 'offered' | 'taken' | 'answered' = 'offered';
+  return new Promise<string | undefined>((resolve) => {
+    const answered = (): void => {
+      waiting(undefined);
+      resolve(undefined);
+    };
+    sent.once('continue', () => {
+      state = 'taken';
+      clearTimeout(timer);
+      body.sendTo(sent);
+    });
+    sent.once('upgrade', (answer, socket, early) => {
+      passSocket(hop, answer, socket, early);
+      answered();
+    });
+    sent.once('response', (answer) => {
+      state = 'answered';
+      if (answer.headers[RESEND_HEADER] === undefined || !body.isKept) {
+        passAnswer(hop, answer);
+        return answered();
+      }
+      request.unpipe(sent);
+      sent.destroy();
+      resolve('it is stopping');
+    });
+    sent.on('error', (error) => {
+      // The call may have been executed. The agent sees what it would see of a broken connection to its provider.
+      if (state === 'taken') response.destroy();
+      resolve(state === 'offered' ? describeFailure(error) : undefined);
+    });
+    if (isSocket) sent.end();
+    else sent.flushHeaders();
+  }).finally(() => clearTimeout(timer));
+}
+
+function toServerFields(hop: Hop): string[] {
+  const own = [TOKEN_HEADER, NO_BODY_HEADER];
+  if (hop.isSocket) return nextFields(hop, own);
+  const expect = ['expect', '100-continue'];
+  if (hasBody(hop.request)) return [...nextFields(hop, own), ...expect];
+  const empty = ['transfer-encoding', 'chunked', NO_BODY_HEADER, 'true'];
+  return [...nextFields(hop, [...own, 'content-length']), ...expect, ...empty];
+}
+
+/** The bytes that the copies of one relay may still take. */
+type Room = { freeBytes: number };
+
+/** The body of a relayed request. It is streamed, and a copy is kept until the answer begins, to send it again. */
+class BufferedBody {
+  readonly #source: Readable;
+  readonly #room: Room;
+  #pieces: Buffer[] | undefined = [];
+  #isRead = false;
+
+  constructor(source: Readable, room: Room) {
+    this.#source = source;
+    this.#room = room;
+  }
+
+  /** False after `drop`, and for a body that did not fit. */
+  get isKept(): boolean {
+    return this.#pieces !== undefined;
+  }
+
+  /** Sends the whole body, at the pace of `sink`. Nothing is read before the first call. */
+  sendTo(sink: Writable): void {
+    for (const piece of this.#pieces ?? []) sink.write(piece);
+    this.#source.pipe(sink);
+    if (!this.#isRead) this.#source.on('data', (piece: Buffer) => this.#keep(piece));
+    this.#isRead = true;
+  }
+
+  drop(): void {
+    for (const piece of this.#pieces ?? []) this.#room.freeBytes += costOf(piece);
+    this.#pieces = undefined;
+  }
+
+  #keep(piece: Buffer): void {
+    if (costOf(piece) > this.#room.freeBytes) this.drop();
+    if (this.#pieces === undefined) return;
+    this.#pieces.push(piece);
+    this.#room.freeBytes -= costOf(piece);
+  }
+}
+
+/** A tiny piece takes more memory than its bytes. */
+function costOf(piece: Buffer): number {
+  return piece.length + 128;
+}

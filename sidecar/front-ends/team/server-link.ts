@@ -1,0 +1,102 @@
+// The relay's connections to a team server, with the member's token or certificate.
+
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { isIP } from 'node:net';
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { oddCharacterHint } from '../../../runtime/odd-character.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
+import { TOKEN_HEADER } from './hop.ts';
+import { toPems } from './pem-files.ts';
+import type { MemberSettings } from './settings.ts';
+import { type Watching, watchFiles } from './watched-files.ts';
+
+const JWT = /^[\w-]+\.[\w-]+\.[\w-]+$/;
+const PROBE_MS = 10_000;
+const MAX_DETAIL = 300;
+
+export type ServerLink = {
+  readonly origin: string;
+  /** Starts a request. No proxy of the environment is used, and the server's certificate is always verified. */
+  send(method: string, path: string, fields: Fields): ClientRequest;
+  close(): void;
+};
+
+/** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
+export async function openServerLink(
+  url: URL,
+  settings: Partial<MemberSettings>,
+  watching: Watching,
+): Promise<ServerLink> {
+  const token = await watchFiles([settings.token], ([text]) => toTokenField(text, settings.token), watching);
+  const files = [settings.cert, settings.key, settings.ca];
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  // Node would take the server's name from the Host header, which names the relay.
+  const options = { servername: isIP(host) ? '' : host, rejectUnauthorized: true, keepAlive: true };
+  const agent = await watchFiles(
+    files,
+    (texts) => new Agent({ ...options, ...toPems(files, texts) }),
+    watching,
+  );
+  const link: ServerLink = {
+    origin: url.origin,
+    send: (method, path, fields) =>
+      request({
+        host,
+        port: url.port,
+        agent: agent.current,
+        method,
+        path,
+        headers: [...fields, ...token.current],
+        // Node writes a head with Expect in the socket's encoding, and UTF-8 would change the bytes of its values.
+      }).once('socket', (socket) => socket.setDefaultEncoding('latin1')),
+    close: () => agent.current.destroy(),
+  };
+  const problem = await probe(link).catch((error: Error) => `cannot be used: ${describeFailure(error)}`);
+  if (problem === undefined) return link;
+  link.close();
+  throw new Problem('INVALID', `the team server at ${url.origin} ${problem}`);
+}
+
+/** The cause and the fix of a failed connection. */
+export function describeFailure({ code = 'ETIMEDOUT' }: NodeJS.ErrnoException): string {
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return 'its certificate is for another name; join it by that name';
+  if (code === 'CERT_HAS_EXPIRED') return 'its certificate has expired; ask its owner to renew it';
+  if (/CERT|SIGNATURE/.test(code))
+    return `its certificate is not trusted (${code}); give its CA with --ca FILE`;
+  if (/SSL|EPROTO/.test(code)) return `TLS fails (${code}); use the port of its --listen`;
+  return `no answer (${code}); check the address, and that it runs`;
+}
+
+/** Anything else in the file may be another secret, and is not sent. */
+function toTokenField(text: string | undefined, file: string | undefined): Fields {
+  if (text === undefined) return [];
+  const token = text.replace(/^\s*Bearer\s|\s/gi, '');
+  if (JWT.test(token)) return [TOKEN_HEADER, token];
+  const fix = `it must hold one JSON Web Token, as flyball token prints it${oddCharacterHint(text)}`;
+  throw new Problem('INVALID', `${file} holds no token: ${fix}`);
+}
+
+/** Undefined if the server accepts the member. */
+async function probe(link: ServerLink): Promise<string | undefined> {
+  const sent = link.send('GET', '/v1/about', ['host', '127.0.0.1']);
+  const timer = setTimeout(() => sent.destroy(new Error()), PROBE_MS);
+  try {
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      sent.on('error', reject).once('response', resolve).end();
+    });
+    let text = '';
+    for await (const piece of answer) text = (text + piece).slice(0, 16 * 1_024);
+    if (answer.statusCode === 200) return undefined;
+    const { detail } = mapOf(parseJsonText(text));
+    return answer.headers['flyball-origin'] !== undefined && typeof detail === 'string'
+      ? `rejects this run: ${toPrintable(detail, MAX_DETAIL)}`
+      : `answers ${answer.statusCode}, and is no flyball: check the address`;
+  } finally {
+    clearTimeout(timer);
+  }
+}

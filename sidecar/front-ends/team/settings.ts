@@ -1,0 +1,107 @@
+// The settings of a team server, and those with which a run joins one.
+
+import { hostPort, string } from '../../../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+
+export const SERVER_SETTINGS = {
+  listen: {
+    flag: '--listen',
+    env: 'FLYBALL_TEAM_LISTEN',
+    parser: hostPort(),
+    doc: 'Serve other machines at this address, such as *:15443. It needs TLS, and --user-keys or --client-ca. See docs/team-server.md.',
+  },
+  tlsCert: {
+    flag: '--tls-cert',
+    env: 'FLYBALL_TEAM_TLS_CERT',
+    parser: string('FILE'),
+    doc: 'PEM certificate chain for --listen. Like the other files for --listen, it is read again when it changes.',
+  },
+  tlsKey: {
+    flag: '--tls-key',
+    env: 'FLYBALL_TEAM_TLS_KEY',
+    parser: string('FILE'),
+    doc: 'PEM key of --tls-cert.',
+  },
+  clientCa: {
+    flag: '--client-ca',
+    env: 'FLYBALL_TEAM_CLIENT_CA',
+    parser: string('FILE'),
+    doc: 'PEM certificates of the CAs whose client certificates --listen accepts. The common name is the user.',
+  },
+  revoked: {
+    flag: '--revoked',
+    env: 'FLYBALL_TEAM_REVOKED',
+    parser: string('FILE'),
+    doc: 'What --listen rejects, one on each line: a user, the id of a token, or the serial number of a certificate.',
+  },
+} as const satisfies SettingsTable;
+
+export const MEMBER_SETTINGS = {
+  token: {
+    flag: '--token',
+    env: 'FLYBALL_JOIN_TOKEN',
+    parser: string('FILE'),
+    doc: 'A file with your token for the team server of --join. Like --ca, --cert and --key, it is read again when it changes.',
+  },
+  ca: {
+    flag: '--ca',
+    env: 'FLYBALL_JOIN_CA',
+    parser: string('FILE'),
+    doc: 'PEM certificates to trust for the team server; by default the public CAs that Node trusts.',
+  },
+  cert: {
+    flag: '--cert',
+    env: 'FLYBALL_JOIN_CERT',
+    parser: string('FILE'),
+    doc: 'Your PEM client certificate for the team server, instead of --token.',
+  },
+  key: {
+    flag: '--key',
+    env: 'FLYBALL_JOIN_KEY',
+    parser: string('FILE'),
+    doc: 'PEM key of --cert.',
+  },
+} as const satisfies SettingsTable;
+
+export type ServerSettings = SettingsOf<typeof SERVER_SETTINGS>;
+export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
+
+/** The flag or variable of each setting that the user gave. */
+type Given = ReadonlyMap<string, string>;
+
+/**
+ * One sentence if these settings would serve other machines without TLS or without a user, would give them AWS
+ * credentials, or have no effect.
+ */
+export function serverProblem(
+  given: Given,
+  { awsSigning }: Pick<SidecarSettings, 'awsSigning'>,
+): string | undefined {
+  if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
+  if (awsSigning === 'any')
+    return '--listen: with --aws-signing any, every member could call with the AWS credentials of this machine; leave it out, and let members use Bedrock API keys';
+  if (!given.has('tlsCert') || !given.has('tlsKey'))
+    return '--listen: other machines are served only over TLS; give --tls-cert FILE and --tls-key FILE';
+  return given.has('userKeys') || given.has('clientCa')
+    ? undefined
+    : '--listen: other machines are served only with tokens or client certificates; give --user-keys FILE or --client-ca FILE';
+}
+
+/** One sentence if a team server would be joined without a credential, or a flag has no effect. */
+export function memberProblem(given: Given, isTeam: boolean): string | undefined {
+  // Variables may stay set for the runs that do join a team.
+  const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
+  if (!isTeam) return withoutEffect(flags, MEMBER_SETTINGS, '--join https://HOST');
+  if (given.has('cert') !== given.has('key')) return '--cert and --key belong together: give both';
+  return given.has('token') || given.has('cert')
+    ? undefined
+    : '--join: a team server must know who calls; give --token FILE, or --cert FILE and --key FILE';
+}
+
+function withoutEffect(given: Given, table: SettingsTable, needed: string): string | undefined {
+  const origins = Object.keys(table).flatMap((name) => given.get(name) ?? []);
+  return origins.length === 0
+    ? undefined
+    : `${origins.join(', ')}: this has no effect without ${needed}; give it too`;
+}

@@ -1,0 +1,241 @@
+// The port of a team server for other machines. It ends TLS, finds the member, and passes the request to the sidecar's
+// port on loopback.
+
+import { once } from 'node:events';
+import { Agent, request as send } from 'node:http';
+import { createServer, type Server } from 'node:https';
+import { Server as NetServer, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { listen } from '../../../runtime/listen.ts';
+import type { HostPort } from '../../../runtime/setting-parsers.ts';
+import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
+import type { AgentRoster } from '../../identity/agent-roster.ts';
+import { PROVIDERS } from '../../protocol/providers.ts';
+import { parseTarget } from '../../upstream/target.ts';
+import { unknownRoute } from '../http/http-denials.ts';
+import {
+  abortWithClient,
+  denyHop,
+  type Hop,
+  NO_BODY_HEADER,
+  nextFields,
+  passAnswer,
+  passSocket,
+  RESEND_HEADER,
+  respond,
+  SERVER_OPTIONS,
+  serveHops,
+  TOKEN_HEADER,
+} from './hop.ts';
+import type { Member, MemberAccess } from './member-access.ts';
+import type { MemberViews } from './member-views.ts';
+import type { Pems } from './pem-files.ts';
+import type { UserPasses } from './user-passes.ts';
+
+const MAX_CONNECTIONS = 4_096;
+const HANDSHAKE_MS = 10_000;
+/** A laptop that has gone to sleep must not keep its calls open. */
+const PROBE_AFTER_MS = 30_000;
+/** After the sidecar has stopped, the time for slow clients to read the end of their answers. */
+const LAST_BYTES_MS = 5_000;
+const POLL_MS = 20;
+
+const RESEND = [RESEND_HEADER, 'true'];
+
+export type TeamGateParts = {
+  readonly sidecarPort: number;
+  readonly roster: AgentRoster;
+  readonly access: MemberAccess;
+  readonly passes: UserPasses;
+  readonly views: MemberViews;
+};
+
+type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
+
+type MemberRoute =
+  /** The sidecar serves it, and keeps users apart. */
+  | { readonly kind: 'passed'; readonly agent: string | undefined }
+  /** The sidecar would show the data of other users, so the gate serves these. */
+  | { readonly kind: 'usage'; readonly agent: string | undefined }
+  | { readonly kind: 'decision'; readonly id: string }
+  | { readonly kind: 'denied'; readonly denial: Denial };
+
+const PASSED = /^\/v1\/(?:about$|limits$|(?:tasks|reservations)(?:\/|$)|mcp\/|redirects\/)/;
+const DECISION = /^\/v1\/decisions\/(.*)/;
+
+const LOCAL = unknownRoute(
+  'A team server serves other machines only calls, and their own /v1/limits, /v1/usage, /v1/tasks and /v1/decisions/ID.',
+);
+
+export class TeamGate {
+  readonly #parts: TeamGateParts;
+  readonly #server: Server;
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #sockets = new Set<Socket>();
+  readonly #open = new Set<OpenRequest>();
+  /** The client CAs under which each connection was verified. */
+  readonly #caOf = new WeakMap<Socket, string | undefined>();
+  #ca: string | undefined;
+  #isStopping = false;
+
+  constructor(parts: TeamGateParts, pems: Pems) {
+    this.#parts = parts;
+    this.#ca = pems.ca;
+    this.#server = createServer({
+      ...SERVER_OPTIONS,
+      ...pems,
+      handshakeTimeout: HANDSHAKE_MS,
+      keepAlive: true,
+      keepAliveInitialDelay: PROBE_AFTER_MS,
+      // Each request checks the certificate, so that a rejection can give its reason.
+      requestCert: pems.ca !== undefined,
+      rejectUnauthorized: false,
+    });
+    this.#server.maxConnections = MAX_CONNECTIONS;
+    this.#server.on('connection', (socket: Socket) => {
+      this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
+    });
+    this.#server.prependListener('secureConnection', (socket) => this.#caOf.set(socket, this.#ca));
+    // Node would send the 100 before the member is known.
+    this.#server.on('checkContinue', (request, response) => this.#server.emit('request', request, response));
+    serveHops(this.#server, (hop) => void this.#serve(hop).catch(() => hop.response.destroy()));
+  }
+
+  /** Resolves to the port in use. Rejects with the system's error. */
+  listen({ host, port }: HostPort): Promise<number> {
+    return listen(this.#server, host, port);
+  }
+
+  /** New connections get these certificates. Open calls go on. */
+  renew(pems: Pems): void {
+    this.#server.setSecureContext(pems);
+    this.#ca = pems.ca;
+  }
+
+  /** Breaks off the open calls and WebSockets of members who are revoked now. */
+  endRevoked(): void {
+    for (const { member, socket } of this.#open) if (this.#parts.access.isRevoked(member)) socket.destroy();
+  }
+
+  /** Takes no more calls, lets `closeSidecar` drain the open ones, and closes all connections. */
+  async close(closeSidecar: () => Promise<void>): Promise<void> {
+    this.#isStopping = true;
+    // The `close` of node:http also destroys connections whose last bytes are not written yet.
+    NetServer.prototype.close.call(this.#server);
+    await closeSidecar();
+    for (let ms = 0; this.#open.size > 0 && ms < LAST_BYTES_MS; ms += POLL_MS) await pause(POLL_MS);
+    for (const socket of this.#sockets) socket.destroy();
+    this.#agent.destroy();
+  }
+
+  async #serve(hop: Hop): Promise<void> {
+    const { request, response } = hop;
+    const member = await this.#parts.access.memberOf(request);
+    if (request.socket.destroyed) return;
+    if (this.#isStopping || this.#caOf.get(request.socket) !== this.#ca) {
+      response.shouldKeepAlive = false;
+      return this.#askToResend(hop);
+    }
+    if (typeof member === 'string') {
+      response.shouldKeepAlive = false;
+      return denyHop(hop, identityInvalid(member));
+    }
+    const route = memberRouteOf(request.method ?? '', request.url ?? '');
+    if (route.kind === 'denied') return denyHop(hop, route.denial);
+    return route.kind === 'passed' ? this.#admit(hop, member, route.agent) : this.#show(hop, member, route);
+  }
+
+  async #admit(hop: Hop, member: Member, agent: string | undefined): Promise<void> {
+    const { request, response } = hop;
+    const nameProblem = agent && this.#parts.roster.takeFor(member.user, agent);
+    if (nameProblem) return denyHop(hop, identityInvalid(nameProblem));
+    this.#track(hop, { member, agent, socket: request.socket });
+    if (request.headers.expect !== undefined && !hop.isSocket) {
+      response.writeContinue();
+      await once(request, 'readable');
+    }
+    if (this.#isStopping) this.#askToResend(hop);
+    else if (!request.socket.destroyed) this.#pass(hop, member);
+  }
+
+  /** A request is open until its body is read too. Closing before that may lose its response in a reset. */
+  #track({ request, response }: Hop, open: OpenRequest): void {
+    const end = (): void => {
+      open.socket.off('close', end);
+      this.#open.delete(open);
+    };
+    this.#open.add(open);
+    open.socket.once('close', end);
+    response.once('finish', () => (request.complete ? end() : request.once('end', end)));
+  }
+
+  #show(hop: Hop, { user }: Member, route: Extract<MemberRoute, { kind: 'usage' | 'decision' }>): void {
+    const { views } = this.#parts;
+    if (route.kind === 'decision') {
+      respond(hop, views.decision(user, route.id));
+      return;
+    }
+    const own = [...this.#open].filter(({ member, agent }) => member.user === user && agent === route.agent);
+    respond(hop, views.usage(user, route.agent, own.length));
+  }
+
+  #pass(hop: Hop, { user }: Member): void {
+    const { request, response } = hop;
+    const pass = this.#parts.passes.issue(user);
+    response.once('close', pass.forget);
+    const headers = [...toSidecarFields(hop, pass.field[0]), ...pass.field];
+    const { method, url: path } = request;
+    const sent = send({
+      host: '127.0.0.1',
+      port: this.#parts.sidecarPort,
+      agent: this.#agent,
+      method,
+      path,
+      headers,
+    });
+    abortWithClient(hop, sent);
+    sent.once('upgrade', (answer, socket, early) => passSocket(hop, answer, socket, early));
+    sent.once('response', (answer) => {
+      // An upstream cannot send this header. Without the stop, it would be the stored result of a task.
+      const isUnsent = this.#isStopping && answer.headers['flyball-reason'] === 'SHUTTING_DOWN';
+      passAnswer(hop, answer, isUnsent ? RESEND : []);
+    });
+    sent.on('error', () => {
+      if (response.headersSent) return;
+      if (pass.wasRead()) response.destroy();
+      else this.#askToResend(hop);
+    });
+    // A body without framing would reach the sidecar as a further request, so none is sent.
+    if (hop.isSocket || request.headers[NO_BODY_HEADER] !== undefined) sent.end();
+    else request.pipe(sent);
+  }
+
+  #askToResend(hop: Hop): void {
+    denyHop(hop, stopping(hop.request.socket.remotePort ?? 0), RESEND);
+  }
+}
+
+/** The request's headers as the agent sent them, without any token. */
+function toSidecarFields(hop: Hop, passHeader: string): string[] {
+  const { headers, method } = hop.request;
+  const own = [TOKEN_HEADER, passHeader, NO_BODY_HEADER];
+  if (headers[NO_BODY_HEADER] === undefined) return nextFields(hop, own);
+  const fields = nextFields(hop, [...own, 'transfer-encoding', 'content-length']);
+  return method === 'GET' || method === 'HEAD' ? fields : [...fields, 'content-length', '0'];
+}
+
+/**
+ * What a member may request. Only listed routes are served, so a new route of the sidecar is local until it is added.
+ */
+function memberRouteOf(method: string, url: string): MemberRoute {
+  const target = parseTarget(PROVIDERS, method, url);
+  if (target.kind === 'invalid') return { kind: 'denied', denial: malformed(target.problem) };
+  const { agent, path } = target;
+  if (target.kind === 'upstream' || PASSED.test(path)) return { kind: 'passed', agent };
+  const [, id] = DECISION.exec(path) ?? [];
+  if (method === 'GET' && id !== undefined) return { kind: 'decision', id };
+  return method === 'GET' && path === '/v1/usage'
+    ? { kind: 'usage', agent }
+    : { kind: 'denied', denial: LOCAL };
+}

@@ -1,0 +1,51 @@
+// How the gate names a verified user to the sidecar in its own process: by a pass in the place of a user token.
+
+import { randomBytes, timingSafeEqual } from 'node:crypto';
+import type { UserTokens } from '../../identity/user-tokens.ts';
+
+export type UserPass = {
+  /** The header that proves the user. */
+  readonly field: readonly [name: string, value: string];
+  /** Whether the sidecar has read the pass. It executes no call before that. */
+  readonly wasRead: () => boolean;
+  /** Call it when `wasRead` is no longer needed. The pass stays valid, since a task may outlast its request. */
+  forget(): void;
+};
+
+export class UserPasses {
+  readonly #secret = Buffer.from(randomBytes(24).toString('hex'));
+  readonly #unread = new Set<number>();
+  #count = 0;
+  #tokens: UserTokens | undefined;
+
+  /** The sidecar's tokens, and the passes. */
+  extend(tokens: UserTokens): UserTokens {
+    this.#tokens = tokens;
+    return {
+      get header() {
+        return tokens.header;
+      },
+      check: (token) => {
+        const [secret = '', number, user = ''] = token.split('.', 3);
+        const given = Buffer.from(secret);
+        if (given.length !== this.#secret.length || !timingSafeEqual(given, this.#secret))
+          return tokens.check(token);
+        this.#unread.delete(Number(number));
+        return { kind: 'verified', user: Buffer.from(user, 'base64url').toString('utf16le') };
+      },
+    };
+  }
+
+  /** Throws before `extend`. */
+  issue(user: string): UserPass {
+    if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
+    const number = ++this.#count;
+    this.#unread.add(number);
+    const name = Buffer.from(user, 'utf16le').toString('base64url');
+    return {
+      field: [this.#tokens.header, `${this.#secret}.${number}.${name}`],
+      wasRead: () => !this.#unread.has(number),
+      forget: () => this.#unread.delete(number),
+    };
+  }
+}

@@ -1,0 +1,69 @@
+// Finds the top-level fields of an event without parsing their values.
+
+import { scanAgain } from '../../protocol/json/json-outline.ts';
+import { startsWith } from '../../protocol/json/json-tokens.ts';
+
+/** The bytes of a value in its event. */
+export type ValueSpan = { readonly start: number; readonly end: number };
+
+/** Longer than any type, id or model name. */
+const MAX_TEXT_BYTES = 1_024;
+
+/** More than any event has. */
+const MAX_FIELDS = 256;
+
+export class EventFields {
+  readonly bytes: Buffer;
+  readonly #spans: ReadonlyMap<string, ValueSpan>;
+
+  private constructor(bytes: Buffer, spans: ReadonlyMap<string, ValueSpan>) {
+    this.bytes = bytes;
+    this.#spans = spans;
+  }
+
+  /**
+   * Undefined unless the bytes are one JSON object whose names differ in more than case. Servers disagree on which of
+   * two such fields counts.
+   */
+  static of(bytes: Buffer): EventFields | undefined {
+    const scan = scanAgain(bytes);
+    const spans = new Map<string, ValueSpan>();
+    if (!scan.enterObject()) return undefined;
+    while (scan.nextKey()) {
+      const name = scan.keyText()?.toUpperCase().toLowerCase();
+      if (name === undefined || spans.has(name) || spans.size === MAX_FIELDS) return undefined;
+      scan.peek();
+      const start = scan.pos;
+      scan.skip();
+      spans.set(name, { start, end: scan.pos });
+    }
+    return scan.atEnd() ? new EventFields(bytes, spans) : undefined;
+  }
+
+  span(name: string): ValueSpan | undefined {
+    return this.#spans.get(name);
+  }
+
+  /** The JSON text of a field; empty if it is absent. */
+  value(name: string): Buffer {
+    const { start = 0, end = 0 } = this.span(name) ?? {};
+    return this.bytes.subarray(start, end);
+  }
+
+  /** '' unless the field is a short string. */
+  text(name: string): string {
+    return scanAgain(this.value(name)).readString(MAX_TEXT_BYTES) ?? '';
+  }
+}
+
+const LEADING_TYPE = /^\{"type":"([\w.]+)"/;
+
+/** Most events are of this type. Comparing bytes takes a third of the time of LEADING_TYPE. */
+export const TEXT_DELTA = 'response.output_text.delta';
+const TEXT_DELTA_START = Buffer.from(`{"type":"${TEXT_DELTA}"`);
+
+/** The type of an event from an upstream; '' if it has none. Nearly all events start with it, and are not scanned. */
+export function typeOf(event: Buffer): string {
+  if (startsWith(event, 0, TEXT_DELTA_START)) return TEXT_DELTA;
+  return LEADING_TYPE.exec(event.toString('latin1', 0, 96))?.[1] ?? EventFields.of(event)?.text('type') ?? '';
+}

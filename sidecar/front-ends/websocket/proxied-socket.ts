@@ -1,0 +1,160 @@
+// An open WebSocket: the connections to the agent and to the upstream, the backpressure between them, and their end.
+
+import type { Duplex } from 'node:stream';
+import type { Call } from '../../../core/call/call.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { deny } from '../../call/deny.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import type { Switched } from '../../transport/http1/dispatcher.ts';
+import type { ProxiedRequest } from '../http/proxied-request.ts';
+import type { ProxyContext } from '../http/proxy-context.ts';
+import type { SocketRequest, StartExchange } from '../http/socket-front-end.ts';
+import type { Message } from './server-frames.ts';
+import { type CallSocket, SocketCall, type SocketCallListener } from './socket-call.ts';
+import { CLOSE, SocketPeer } from './socket-peer.ts';
+
+/** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
+const MIN_EVENT_BYTES = 128 * 2 ** 20;
+
+const BROKE_OFF =
+  'The upstream broke off: open a new socket. A call that was running may have been executed.';
+const TIMED_OUT = 'The upstream did not answer in time: open a new socket. The call may have been executed.';
+const ABORTED = 'A running call had to be aborted, which ends its socket: open a new one.';
+
+/** What a socket knows from its handshake. */
+export type Handshake = {
+  readonly context: ProxyContext;
+  readonly start: StartExchange;
+  readonly request: SocketRequest;
+  readonly caller: ProxiedRequest;
+};
+
+/** Reads the messages of one kind of socket, and makes calls of them. */
+export interface Session {
+  fromAgent(message: Message): void;
+  fromUpstream(message: Message): void;
+  /** Called every second. */
+  tick?(): void;
+  /** Called when either side has closed, before the open calls are ended. It may be called again. */
+  closed?(): void;
+}
+
+type Closing = { readonly code: number; readonly reason: Buffer | string };
+
+export class ProxiedSocket implements CallSocket {
+  readonly context: ProxyContext;
+  readonly start: StartExchange;
+  readonly request: SocketRequest;
+  readonly caller: ProxiedRequest;
+  readonly agent: SocketPeer;
+  readonly upstream: SocketPeer;
+  readonly session: Session;
+  /** Not a set: its outgrown tables stay in the old generation, and would retain calls that have ended. */
+  #calls: readonly SocketCall[] = [];
+  /** Set if the socket closes as soon as it has no open call. */
+  #closing: Closing | undefined;
+
+  constructor(
+    { context, start, request, caller }: Handshake,
+    agent: Duplex,
+    { stream, mask }: Switched,
+    openSession: (socket: ProxiedSocket) => Session,
+  ) {
+    this.context = context;
+    this.start = start;
+    this.request = request;
+    this.caller = caller;
+    this.agent = new SocketPeer('agent', agent, context.maxBodyBytes, {
+      onMessage: (message) => this.session.fromAgent(message),
+      onDrain: () => {
+        this.upstream.release(this.agent);
+        this.agent.release(this.agent);
+      },
+      onClose: (code, reason) => this.close(code === CLOSE.broken ? CLOSE.goingAway : code, reason),
+    });
+    this.upstream = new SocketPeer('upstream', stream, Math.max(context.maxBodyBytes, MIN_EVENT_BYTES), {
+      onMessage: (message) =>
+        this.session.fromUpstream(mask === undefined ? message : { ...message, data: mask(message.data) }),
+      onDrain: () => this.agent.release(this.upstream),
+      onClose: (code, reason) =>
+        this.#upstreamClosed({ code, reason: code === CLOSE.broken ? BROKE_OFF : reason }),
+    });
+    this.session = openSession(this);
+  }
+
+  /** No further call may start. */
+  get isClosing(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  toAgent(message: Message): void {
+    this.agent.send(message);
+    if (this.agent.isBehind) this.upstream.hold(this.agent);
+  }
+
+  /** Sends an event of the sidecar's own. An agent that does not read these is not read either. */
+  reply(event: Buffer): void {
+    this.toAgent({ data: event, isBinary: false });
+    if (this.agent.isBehind) this.agent.hold(this.agent);
+  }
+
+  toUpstream(message: Message): void {
+    this.upstream.send(message);
+    if (this.upstream.isBehind) this.agent.hold(this.upstream);
+  }
+
+  /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
+  createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
+    const call: SocketCall = new SocketCall(this, {
+      send: listener.send,
+      deliver: listener.deliver,
+      deny: listener.deny,
+      breakOff: () =>
+        this.close(
+          this.#closing?.code ?? CLOSE.failed,
+          this.#closing?.reason ?? (call.hasTimedOut ? TIMED_OUT : ABORTED),
+        ),
+      ended: () => {
+        this.#calls = this.#calls.filter((open) => open !== call);
+        listener.ended();
+        this.#closeIfDue();
+      },
+    });
+    this.#calls = [...this.#calls, call];
+    return call;
+  }
+
+  /** Records a denial that no call has, and renders it. `next` is the call that it would hit, if that is known. */
+  record(denial: Denial, next?: Call): HttpResponse {
+    const call = next ?? this.caller.identify();
+    return this.caller.toDenialResponse(deny(this.context, { call, denial }));
+  }
+
+  /** Closes the socket when its open calls have ended. */
+  drain(): void {
+    this.#closing ??= { code: CLOSE.goingAway, reason: 'The sidecar is stopping.' };
+    this.#closeIfDue();
+  }
+
+  /** Closes both sides now. Open calls are settled with what they have used. */
+  close(code: number, reason: Buffer | string): void {
+    this.#closing = { code, reason };
+    this.session.closed?.();
+    this.upstream.close(code, reason);
+    this.agent.close(code, reason);
+    for (const call of this.#calls) call.agentClosed();
+  }
+
+  /** A complete answer may still wait for a decision on its tool calls. */
+  #upstreamClosed(closing: Closing): void {
+    this.#closing = closing;
+    this.session.closed?.();
+    for (const call of this.#calls) call.upstreamClosed();
+    this.#closeIfDue();
+  }
+
+  #closeIfDue(): void {
+    if (this.#closing !== undefined && this.#calls.length === 0 && this.agent.isOpen)
+      this.close(this.#closing.code, this.#closing.reason);
+  }
+}

@@ -1,0 +1,148 @@
+// What is known about a realtime call before it runs: its model, and the response that it follows.
+
+import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
+import type { CallRequest } from '../../../call/call-request.ts';
+import { changeFacts } from '../../../protocol/changed-endpoint.ts';
+import { isMap, type JsonObject, mapOf, numberOf } from '../../../protocol/json/json.ts';
+import { responses } from '../../../protocol/openai/responses/endpoint.ts';
+import type { AnswerEnd, Endpoint, UsageReader } from '../../../protocol/protocol.ts';
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import { NO_FACTS } from '../../http/caller.ts';
+import { NOT_READ } from '../../http/read-request.ts';
+import type { Handshake } from '../proxied-socket.ts';
+
+type KnownSocket = Pick<Handshake, 'context' | 'request'>;
+
+/** The model as the agent and as the provider name it, and the id of the previous response. Each if it is known. */
+type KnownCall = { readonly [Name in 'model' | 'served' | 'previous']?: string | undefined };
+
+/** No cap bounds the audio that the provider has buffered, so strict limits deny these calls. */
+const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
+  body,
+  stream: true,
+  background: false,
+  calls: calls.map((call) => ({ ...call, isUnbounded: true })),
+}));
+
+const NO_MODEL =
+  'The usage of this kind of session is not read: open /realtime?model=NAME, or limit this agent only in Requests.';
+const NO_AUDIO_PRICE = 'The model has no price for audio: use a realtime model, or add the price (--prices).';
+
+let count = 0;
+
+export class RealtimeCall {
+  readonly reader = new RealtimeUsage();
+  /** Stands for the request, whose input is at the provider. Each differs, so that none counts as a repeated call. */
+  readonly body: Buffer;
+  /** Undefined if the cost cannot be read. */
+  readonly endpoint: Endpoint | undefined;
+  readonly #whyUnread: string;
+
+  constructor(socket: KnownSocket, known: KnownCall) {
+    const { model, previous } = known;
+    count += 1;
+    this.#whyUnread = model === undefined ? NO_MODEL : NO_AUDIO_PRICE;
+    this.body = Buffer.from(JSON.stringify({ count, model, previous_response_id: previous, input: '' }));
+    this.endpoint = isReadable(socket, known)
+      ? { parseRequest: REQUESTS.parseRequest, createUsageReader: () => this.reader }
+      : undefined;
+  }
+
+  /** The call as the governor would see it. */
+  toRequest({ caller }: Pick<Handshake, 'caller'>): CallRequest {
+    const parsed = this.endpoint?.parseRequest(this.body);
+    const facts = parsed?.kind === 'parsed' ? parsed.facts : NOT_READ;
+    const isUnreadable = facts === NOT_READ;
+    const { request } = caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable });
+    return isUnreadable ? { ...request, why: request.why ?? this.#whyUnread } : request;
+  }
+}
+
+/** False if audio would be charged at the price of text, which is a fraction of the bill. */
+function isReadable({ context, request }: KnownSocket, { model, served }: KnownCall): boolean {
+  if (model === undefined) return false;
+  const { seller } = request.upstream;
+  // The model behind a deployment is known once the session has opened.
+  if (seller?.billing === 'time' || (seller?.billing === 'deployment' && served === undefined)) return true;
+  const price = context.prices.of(model, { served, seller });
+  return price === undefined || price.isWithoutTokens === true || price.media?.audio !== undefined;
+}
+
+/**
+ * A token of output is 50 ms of audio, which is 3,200 characters of 24 kHz PCM in base64. The estimate takes about four
+ * bytes of text for a token.
+ */
+const AUDIO_BYTES_PER_TEXT_BYTE = 800;
+
+/** The session passes the events on itself, and shows them to this reader. */
+export class RealtimeUsage implements UsageReader {
+  outputBytes = 0;
+  ending: AnswerEnd = 'open';
+  #usage: Usage | undefined;
+
+  /** Counts an event with audio that is `eventBytes` long. */
+  addAudio(eventBytes: number): void {
+    this.outputBytes += Math.ceil(eventBytes / AUDIO_BYTES_PER_TEXT_BYTE);
+  }
+
+  addText(text: string): void {
+    this.outputBytes += Buffer.byteLength(text);
+  }
+
+  /** Takes the object with the final `usage`: a response, or the event of a transcription. */
+  finish({ id, usage, status }: JsonObject, model?: string): void {
+    const counted = toUsage(usage);
+    this.#usage = counted && { ...counted, model, id: typeof id === 'string' ? id : undefined };
+    this.ending = counted === undefined && status === 'failed' ? 'failed' : 'whole';
+  }
+
+  push(chunk: Buffer): Buffer {
+    return chunk;
+  }
+
+  end(): Buffer {
+    return NO_BYTES;
+  }
+
+  usage(): Usage | undefined {
+    return this.#usage;
+  }
+}
+
+/** Cached tokens are part of `input_tokens`, and of the count of their medium. */
+function toUsage(usage: unknown): Usage | undefined {
+  if (!isMap(usage) || !hasCounts(usage)) return undefined;
+  const input = mapOf(usage.input_token_details);
+  const output = mapOf(usage.output_token_details);
+  const cached = mapOf(input.cached_tokens_details);
+  const ofMedium = (name: string): MediaTokens => toTokens(input[name], cached[name], output[name]);
+  const audioMs = countOf(1_000 * numberOf(usage.seconds));
+  return {
+    ...toTokens(usage.input_tokens, input.cached_tokens, usage.output_tokens),
+    cacheWriteTokens: 0,
+    media: { audio: ofMedium('audio_tokens'), image: ofMedium('image_tokens') },
+    sold: usage.type === 'duration' ? { unit: 'audioMs', count: audioMs } : undefined,
+  };
+}
+
+/** False for a report that no provider could mean. The estimate is charged then, as over HTTP. */
+function hasCounts({ type, seconds, input_tokens, output_tokens }: JsonObject): boolean {
+  const given = (type === 'duration' ? [seconds] : [input_tokens, output_tokens]).filter(
+    (each) => each !== undefined,
+  );
+  return (
+    given.length > 0 && given.every((each) => typeof each === 'number' && each >= 0 && each <= MAX_COUNT)
+  );
+}
+
+function toTokens(input: unknown, cached: unknown, output: unknown): MediaTokens {
+  const cacheReadTokens = Math.min(countOf(cached), countOf(input));
+  return { inputTokens: countOf(input) - cacheReadTokens, cacheReadTokens, outputTokens: countOf(output) };
+}
+
+/** More than any call uses, and small enough for exact sums. */
+const MAX_COUNT = 2 ** 31;
+
+function countOf(value: unknown): number {
+  return Math.min(MAX_COUNT, Math.max(0, Math.ceil(numberOf(value))));
+}

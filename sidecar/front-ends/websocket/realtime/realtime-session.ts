@@ -1,0 +1,200 @@
+// OpenAI's realtime API. Each response is a call, and so is each transcription of the agent's audio.
+//
+// A `response.create` is decided before it is sent. A response that the provider starts, because it has detected the
+// end of speech, is decided when it is announced. Its events wait for that decision, and a denial ends the session.
+
+import { malformed } from '../../../call/denials.ts';
+import { type JsonObject, mapOf, parseJson, textOf } from '../../../protocol/json/json.ts';
+import type { HttpResponse } from '../../../protocol/protocol.ts';
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import { NO_FIELDS } from '../../../transport/http1/fields.ts';
+import { EventFields, typeOf } from '../event-fields.ts';
+import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
+import type { SocketCall } from '../socket-call.ts';
+import { RealtimeCall } from './realtime-call.ts';
+import { ToolGate } from './tool-gate.ts';
+import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
+
+/** With this many responses that the provider has not yet announced, the agent is not read. */
+const MAX_UNANNOUNCED = 64;
+
+const CREATE: Message = { data: Buffer.from('{"type":"response.create"}'), isBinary: false };
+const AUDIO_DELTA = /^response\.(?:output_)?audio\.delta$/;
+const RESPONSE_ID = /"response_id": ?"([^"]*)"/;
+
+type OpenResponse = { readonly call: SocketCall; readonly metered: RealtimeCall; readonly eventId: string };
+
+export class RealtimeSession implements Session {
+  readonly #socket: ProxiedSocket;
+  readonly #model: string;
+  readonly #tools: ToolGate;
+  /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
+  #servedModel: string | undefined;
+  #transcriptionModel: string | undefined;
+  #previousId: string | undefined;
+  /** Sent, oldest first. */
+  readonly #unannounced: OpenResponse[] = [];
+  readonly #running = new Map<string, OpenResponse>();
+
+  constructor(socket: ProxiedSocket, model: string) {
+    this.#socket = socket;
+    this.#model = model;
+    this.#tools = new ToolGate(socket, model, () => this.#create(CREATE, ''));
+  }
+
+  fromAgent(message: Message): void {
+    const socket = this.#socket;
+    const event = EventFields.of(message.data);
+    if (event === undefined) {
+      const denial = socket.record(malformed('An event must be one JSON object, with each field once.'));
+      socket.reply(Buffer.from(toRealtimeError(denial)));
+    } else if (event.text('type') === 'response.create') this.#create(message, event.text('event_id'));
+    else socket.toUpstream(message);
+  }
+
+  fromUpstream(message: Message): void {
+    const socket = this.#socket;
+    const { data } = message;
+    const type = typeOf(data);
+    // The provider runs the tools of MCP servers itself. It lists them before it calls any.
+    const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
+    if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
+    else if (type === 'response.created') this.#announce(message);
+    else {
+      this.#tools.pass(type, message);
+      if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
+      else this.#read(type, mapOf(parseJson(data)), data);
+    }
+  }
+
+  closed(): void {
+    this.#tools.close();
+    this.#socket.upstream.release(this.#tools);
+  }
+
+  tick(): void {
+    // A stop interrupts running responses by itself.
+    if (this.#running.size === 0) closeIfForbidden(this.#socket, this.#toCall());
+  }
+
+  #toCall(): RealtimeCall {
+    return new RealtimeCall(this.#socket, {
+      model: this.#model,
+      served: this.#servedModel,
+      previous: this.#previousId,
+    });
+  }
+
+  #toTranscription(): RealtimeCall {
+    return new RealtimeCall(this.#socket, {
+      model: this.#transcriptionModel,
+      served: this.#transcriptionModel,
+    });
+  }
+
+  /** Later events of the agent wait for the decision, so that their order is kept. */
+  #create(message: Message, eventId: string): void {
+    const socket = this.#socket;
+    const metered = this.#toCall();
+    const call = socket.createCall({
+      send: () => {
+        socket.toUpstream(message);
+        if (this.#unannounced.push(response) < MAX_UNANNOUNCED) socket.agent.release(call);
+      },
+      deliver: () => undefined,
+      deny: (denial) => {
+        if (call.wasSent) closeDenied(socket, denial);
+        else socket.reply(Buffer.from(toRealtimeError(denial, eventId)));
+      },
+      ended: () => socket.agent.release(call),
+    });
+    const response = { call, metered, eventId };
+    socket.agent.hold(call);
+    call.start(metered.endpoint, metered.body);
+  }
+
+  #announce(message: Message): void {
+    const socket = this.#socket;
+    const id = textOf(mapOf(mapOf(parseJson(message.data)).response).id);
+    const begin = (response: OpenResponse): void => {
+      this.#running.set(id, response);
+      this.#tools.pass('response.created', message);
+      // From here on the provider bills it, also if it breaks off. Deferred, because the call may be being sent.
+      queueMicrotask(() => response.call.receive(NO_BYTES, false));
+    };
+    const asked = this.#unannounced.shift();
+    if (asked !== undefined) {
+      begin(asked);
+      return;
+    }
+    const metered = this.#toCall();
+    socket.upstream.hold(metered);
+    this.#adopt(metered, (call) => {
+      begin({ call, metered, eventId: '' });
+      socket.upstream.release(metered);
+    });
+  }
+
+  /** Decides a call that the provider has already started. */
+  #adopt(metered: RealtimeCall, allowed: (call: SocketCall) => void): void {
+    const socket = this.#socket;
+    const deny = (denial: HttpResponse): void => {
+      // The provider bills it all the same.
+      if (!call.wasSent) socket.context.governor.charge(metered.toRequest(socket));
+      closeDenied(socket, denial);
+    };
+    const call = socket.createCall({
+      send: () => allowed(call),
+      deliver: () => undefined,
+      deny,
+      ended: () => undefined,
+    });
+    call.start(metered.endpoint, metered.body);
+  }
+
+  #readDelta(type: string, event: Buffer): void {
+    const [, id = ''] = RESPONSE_ID.exec(event.toString('latin1', 0, 512)) ?? [];
+    const response = this.#running.get(id) ?? this.#running.values().next().value;
+    if (AUDIO_DELTA.test(type)) response?.metered.reader.addAudio(event.length);
+    else response?.metered.reader.addText(textOf(mapOf(parseJson(event)).delta));
+    response?.call.receive(NO_BYTES, false);
+  }
+
+  #read(type: string, event: JsonObject, bytes: Buffer): void {
+    if (type === 'response.done') this.#finish(mapOf(event.response));
+    else if (type === 'session.created' || type === 'session.updated')
+      this.#readSession(mapOf(event.session));
+    else if (type === 'conversation.item.input_audio_transcription.completed') this.#transcribed(event);
+    else if (type === 'error') this.#reject(mapOf(event.error), bytes);
+  }
+
+  #finish(response: JsonObject): void {
+    const id = textOf(response.id);
+    const open = this.#running.get(id);
+    this.#running.delete(id);
+    this.#previousId = id || this.#previousId;
+    open?.metered.reader.finish(response, this.#servedModel);
+    open?.call.receive(NO_BYTES, true);
+  }
+
+  /** The provider names the model behind a deployment, and the model that transcribes. */
+  #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
+    const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
+    this.#servedModel = textOf(model) || this.#servedModel || this.#model;
+    this.#transcriptionModel = textOf(transcription.model) || undefined;
+    if (this.#transcriptionModel !== undefined) closeIfForbidden(this.#socket, this.#toTranscription());
+  }
+
+  #transcribed(event: JsonObject): void {
+    const metered = this.#toTranscription();
+    metered.reader.finish(event);
+    this.#adopt(metered, (call) => queueMicrotask(() => call.receive(NO_BYTES, true)));
+  }
+
+  /** If the error is about another event after all, the response is decided again when it is announced. */
+  #reject(error: JsonObject, event: Buffer): void {
+    const at = this.#unannounced.findIndex(({ eventId }) => eventId === textOf(error.event_id));
+    if (at >= 0) this.#unannounced.splice(at, 1)[0]?.call.reject(400, NO_FIELDS, event);
+  }
+}

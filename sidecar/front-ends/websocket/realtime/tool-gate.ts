@@ -1,0 +1,130 @@
+// Decides the tool calls of realtime responses before the agent sees them. From the first event of a tool call until
+// its response is done, all events wait here. A denied call is left out, and the model gets an error as its result.
+
+import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../protocol/json/json.ts';
+import { toCall, toResult } from '../../../protocol/openai/responses/tools/call-items.ts';
+import { toErrorText } from '../../../protocol/tool-calls/notice.ts';
+import { MAX_CALLS } from '../../../steps/model-tools/incoming-answer.ts';
+import { ToolDecisions } from '../../../steps/model-tools/tool-decisions.ts';
+import { NO_FACTS } from '../../http/caller.ts';
+import type { ProxiedSocket } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
+import { CLOSE } from '../socket-peer.ts';
+
+/** The most responses in a row that the sidecar asks for. This bounds the cost of a model that insists. */
+const MAX_ASKED_AGAIN = 3;
+
+/** The events in which a tool call may first appear. */
+const MAY_HAVE_CALL = /^response\.(?:output_item\.|function_call_arguments\.|done$)/;
+
+export class ToolGate {
+  readonly #socket: ProxiedSocket;
+  readonly #model: string;
+  readonly #askAgain: () => void;
+  readonly #waiting: Message[] = [];
+  #waitingBytes = 0;
+  /** The latest form of each waiting call, by the id of its item. */
+  readonly #calls = new Map<unknown, JsonObject>();
+  /** The responses that have a call and are not done. */
+  readonly #unfinished = new Set<unknown>();
+  #isCompleted = false;
+  #askedAgain = 0;
+  #decisions: ToolDecisions | undefined;
+
+  /** `askAgain` starts a response, after all calls of the last one were withheld. */
+  constructor(socket: ProxiedSocket, model: string, askAgain: () => void) {
+    this.#socket = socket;
+    this.#model = model;
+    this.#askAgain = askAgain;
+  }
+
+  /** Passes an event of the upstream on to the agent, now or later. */
+  pass(type: string, message: Message): void {
+    const socket = this.#socket;
+    const isGuarded = socket.context.governor.active.seesModelTools || this.#waiting.length > 0;
+    if (isGuarded && MAY_HAVE_CALL.test(type)) this.#read(type, mapOf(parseJson(message.data)));
+    if (this.#calls.size === 0) {
+      if (type === 'response.done') this.#askedAgain = 0;
+      socket.toAgent(message);
+      return;
+    }
+    this.#waiting.push(message);
+    this.#waitingBytes += message.data.length;
+    if (this.#waitingBytes > socket.context.maxBodyBytes || this.#calls.size > MAX_CALLS)
+      socket.close(CLOSE.failed, 'The response is too large to be checked for tool calls.');
+    else if (this.#unfinished.size === 0) this.#decide();
+  }
+
+  close(): void {
+    this.#decisions?.abandon();
+  }
+
+  #read(type: string, event: JsonObject): void {
+    const response = mapOf(event.response);
+    const { item_id: id, call_id, name, arguments: args } = event;
+    const streamed = { type: 'function_call', id, call_id, name, arguments: args, ...this.#calls.get(id) };
+    const items = type.includes('function_call')
+      ? [streamed]
+      : [mapOf(event.item), ...mapsOf(response.output)];
+    for (const item of items.filter((each) => each.type === 'function_call')) {
+      this.#calls.set(item.id, item);
+      this.#unfinished.add(event.response_id ?? response.id);
+    }
+    if (type === 'response.done' && this.#unfinished.delete(response.id))
+      this.#isCompleted = response.status === 'completed';
+  }
+
+  /** Decides the calls. Later events of the upstream wait. */
+  #decide(): void {
+    const { context, caller, upstream } = this.#socket;
+    const decisions = new ToolDecisions(context, caller.toModelCaller({ ...NO_FACTS, model: this.#model }));
+    const items = [...this.#calls.values()];
+    this.#decisions = decisions;
+    upstream.hold(this);
+    decisions.decide(
+      items.map((item) => toCall(item, 0)),
+      (denials) => {
+        const results = new Map<unknown, JsonObject>();
+        for (const [at, item] of items.entries()) {
+          const denial = denials[at]?.denial;
+          if (denial !== undefined)
+            results.set(item.id, toResult(item, toErrorText(textOf(item.name), denial)));
+        }
+        // Deferred, because the governor may be waking other calls.
+        queueMicrotask(() => this.#socket.agent.isOpen && this.#release(results));
+      },
+    );
+  }
+
+  /** `results` has the error result of each denied call, by the id of its item. */
+  #release(results: ReadonlyMap<unknown, JsonObject>): void {
+    const socket = this.#socket;
+    const isNoneLeft = results.size === this.#calls.size;
+    for (const message of this.#waiting.splice(0)) {
+      const data = results.size === 0 ? message.data : withoutCalls(message.data, results);
+      if (data !== undefined) socket.toAgent({ ...message, data });
+    }
+    this.#waitingBytes = 0;
+    this.#calls.clear();
+    for (const item of results.values()) {
+      const data = Buffer.from(JSON.stringify({ type: 'conversation.item.create', item }));
+      socket.toUpstream({ data, isBinary: false });
+    }
+    // An agent that has got a call starts the next response itself.
+    this.#askedAgain = isNoneLeft ? this.#askedAgain + 1 : 0;
+    if (isNoneLeft && this.#isCompleted && this.#askedAgain <= MAX_ASKED_AGAIN) this.#askAgain();
+    socket.upstream.release(this);
+  }
+}
+
+/** Undefined if the event is about one of these items. */
+function withoutCalls(data: Buffer, denied: ReadonlyMap<unknown, unknown>): Buffer | undefined {
+  const event = mapOf(parseJson(data));
+  const about = event.item_id ?? mapOf(event.item).id;
+  if ((event.item ?? event.call_id ?? event.item_id) !== undefined && denied.has(about)) return undefined;
+  const response = mapOf(event.response);
+  const given = mapsOf(response.output);
+  const output = given.filter(({ id }) => !denied.has(id));
+  if (output.length === given.length) return data;
+  return Buffer.from(JSON.stringify({ ...event, response: { ...response, output } }));
+}

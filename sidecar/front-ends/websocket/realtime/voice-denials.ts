@@ -1,0 +1,65 @@
+// When a voice session may not open or go on, and how its agent learns that.
+
+import type { Denial } from '../../../../core/denial/denial.ts';
+import { denial } from '../../../call/denials.ts';
+import { mapOf, parseJson, textOf } from '../../../protocol/json/json.ts';
+import type { HttpResponse } from '../../../protocol/protocol.ts';
+import type { Handshake, ProxiedSocket } from '../proxied-socket.ts';
+import { CLOSE } from '../socket-peer.ts';
+import type { RealtimeCall } from './realtime-call.ts';
+
+/** A close frame holds 123 bytes of text (RFC 6455, 5.5). */
+const MAX_REASON_LENGTH = 123;
+
+const TOOLS_UNGOVERNED = denial(
+  'INVALID',
+  'UPGRADE_NOT_FORWARDED',
+  'A rule on tools is enforced, and the tool calls of this session cannot be withheld: use realtime with function tools alone, or run this agent without such a rule.',
+);
+
+/** Undefined unless tool calls that the sidecar cannot withhold would escape a rule. */
+export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
+  return governor.active.seesModelTools && governor.active.enforcesTools ? TOOLS_UNGOVERNED : undefined;
+}
+
+/** Why this call would be denied now. Charges nothing. */
+export function previewDenialOf(
+  socket: Pick<Handshake, 'context' | 'caller'>,
+  call: RealtimeCall,
+): Denial | undefined {
+  const preview = socket.context.admissions.preview(call.toRequest(socket));
+  return preview.kind === 'deny' ? preview.denial : undefined;
+}
+
+/** Ends the session if such a call is forbidden, by a stop or by a policy that came later. */
+export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): void {
+  if (socket.isClosing) return;
+  const found = previewDenialOf(socket, call);
+  if (found?.class === 'FORBIDDEN') closeDenied(socket, socket.record(found, call.toRequest(socket).call));
+}
+
+/** The `error` event of the realtime API. `eventId` is that of the agent's event that is denied. */
+export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
+  const error = errorOf(body);
+  const id = `event_${textOf(mapOf(error.flyball).decisionId)}`;
+  return JSON.stringify({ type: 'error', event_id: id, error: { ...error, event_id: eventId || null } });
+}
+
+/**
+ * Sends the denial and closes with 1008, or with 1011 if the upstream has failed. Gemini Live has no error event: its
+ * clients show the reason of the close.
+ */
+export function closeDenied(socket: ProxiedSocket, response: HttpResponse): void {
+  if (!socket.request.target.path.includes('BidiGenerate'))
+    socket.reply(Buffer.from(toRealtimeError(response)));
+  socket.close(
+    response.status === 502 || response.status === 504 ? CLOSE.failed : CLOSE.policy,
+    textOf(errorOf(response.body).message)
+      .replace(/[^ -~]/g, '?')
+      .slice(0, MAX_REASON_LENGTH),
+  );
+}
+
+function errorOf(body: string): ReturnType<typeof mapOf> {
+  return mapOf(mapOf(parseJson(Buffer.from(body))).error);
+}

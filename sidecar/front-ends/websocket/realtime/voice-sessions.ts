@@ -1,0 +1,75 @@
+// Chooses how a voice session is governed: by its responses if its URL names the model, otherwise as a whole.
+
+import type { Denial } from '../../../../core/denial/denial.ts';
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import type { SocketRequest } from '../../http/socket-front-end.ts';
+import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
+import type { SocketCall } from '../socket-call.ts';
+import { RealtimeCall } from './realtime-call.ts';
+import { RealtimeSession } from './realtime-session.ts';
+import { closeDenied, closeIfForbidden, previewDenialOf, toolDenialOf } from './voice-denials.ts';
+
+/** Why the session must not open: its first call would be denied. */
+export function voiceDenialOf(handshake: Handshake): Denial | undefined {
+  const { context, request } = handshake;
+  const model = modelOf(request);
+  const denial = previewDenialOf(handshake, new RealtimeCall(handshake, { model }));
+  return denial ?? (model === undefined ? toolDenialOf(context) : undefined);
+}
+
+export function openVoiceSession(socket: ProxiedSocket): Session {
+  const model = modelOf(socket.request);
+  return model === undefined ? new UnreadSession(socket) : new RealtimeSession(socket, model);
+}
+
+/** Undefined for a session that only transcribes, or that joins a call whose audio takes another way. */
+function modelOf({ kind, target: { pathAndQuery } }: SocketRequest): string | undefined {
+  const query = new URLSearchParams(pathAndQuery.slice(pathAndQuery.indexOf('?') + 1));
+  const [model, ...others] = new Set([...query.getAll('deployment'), ...query.getAll('model')]);
+  const isPlain = kind === 'realtime' && others.length === 0 && !query.has('call_id') && !query.has('intent');
+  return isPlain && model !== '' ? model : undefined;
+}
+
+/** A voice session whose cost cannot be read. It is one call from open to close, and its messages pass as they are. */
+class UnreadSession implements Session {
+  readonly #socket: ProxiedSocket;
+  readonly #unread: RealtimeCall;
+  readonly #call: SocketCall;
+
+  /** No message passes until the call is allowed. */
+  constructor(socket: ProxiedSocket) {
+    const peers = [socket.agent, socket.upstream];
+    this.#socket = socket;
+    this.#unread = new RealtimeCall(socket, {});
+    this.#call = socket.createCall({
+      send: () => {
+        for (const peer of peers) peer.release(this);
+      },
+      deliver: () => undefined,
+      deny: (denial) => closeDenied(socket, denial),
+      ended: () => undefined,
+    });
+    for (const peer of peers) peer.hold(this);
+    this.#call.start(undefined, this.#unread.body);
+  }
+
+  fromAgent(message: Message): void {
+    this.#socket.toUpstream(message);
+  }
+
+  fromUpstream(message: Message): void {
+    const socket = this.#socket;
+    const toolDenial = toolDenialOf(socket.context);
+    if (toolDenial === undefined) socket.toAgent(message);
+    else closeDenied(socket, socket.record(toolDenial));
+  }
+
+  tick(): void {
+    closeIfForbidden(this.#socket, this.#unread);
+  }
+
+  closed(): void {
+    this.#call.receive(NO_BYTES, true);
+  }
+}

@@ -1,0 +1,121 @@
+// A `response.create` in two forms: with its whole history, for the decision, and as short as the upstream allows.
+
+import { type JsonObject, mapsOf } from '../../../protocol/json/json.ts';
+import { RequestDocument } from '../../../protocol/tool-calls/request-document.ts';
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import { EventFields, type ValueSpan } from '../event-fields.ts';
+import type { KeptConversation } from './conversations.ts';
+
+const QUOTE = 0x22;
+const OPEN_ARRAY = 0x5b;
+const COMMA = Buffer.from(',');
+const PREVIOUS = 'previous_response_id';
+
+export class CreateEvent {
+  /** The event as an agent would send it over HTTP. */
+  readonly whole: Buffer;
+  /** See `KeptConversation`. */
+  readonly root: string;
+  readonly #given: EventFields;
+  /** The conversation that `whole` starts with. */
+  readonly #earlier: KeptConversation | undefined;
+
+  /** `earlier` is the conversation that the event continues. It is left out if `whole` would exceed `maxBytes`. */
+  constructor(given: EventFields, earlier: KeptConversation | undefined, maxBytes: number) {
+    const isList = given.span('input') === undefined || itemsOf(given) !== undefined;
+    const whole =
+      earlier && isList ? withInput(given, earlier.root, [earlier.items, itemsOf(given)]) : undefined;
+    const fits = whole !== undefined && whole.length <= maxBytes;
+    this.#given = given;
+    this.#earlier = fits ? earlier : undefined;
+    this.whole = fits ? whole : given.bytes;
+    this.root = this.#earlier?.root ?? (given.value(PREVIOUS).toString() || 'null');
+  }
+
+  /** The items of the conversation after a response with this output. */
+  itemsWith(output: readonly Buffer[]): Buffer {
+    return joinItems([this.#earlier?.items, itemsOf(this.#given), ...output]);
+  }
+
+  /**
+   * The message for the upstream, and its model. `decided` is `whole`, or what the sidecar has made of it. The history
+   * is left out again if the upstream has it. That is not so for a follow-up: it keeps only its latest response.
+   */
+  toSent(decided: Buffer, isFollowUp: boolean): { readonly message: Buffer; readonly model: string } {
+    const given = this.#given;
+    const earlier = this.#earlier;
+    const fields = decided === this.whole ? given : EventFields.of(decided);
+    const model = fields?.text('model') ?? '';
+    if (earlier === undefined) return { message: decided, model };
+    // An agent that changes the model itself gets what it asked for.
+    const hasModel = earlier.model === model || (earlier.model !== undefined && fields === given);
+    if (fields === undefined || isFollowUp || !hasModel) return { message: toReplayed(decided), model };
+    if (fields === given) return { message: given.bytes, model };
+    const added = itemsAfter(earlier.items, itemsOf(fields) ?? NO_BYTES);
+    const message = added && withInput(fields, JSON.stringify(earlier.id), [added]);
+    return { message: message ?? toReplayed(decided), model };
+  }
+}
+
+/** The items of the input with their commas. Undefined if it is neither a list nor a text. */
+function itemsOf(event: EventFields): Buffer | undefined {
+  const input = event.value('input');
+  if (input[0] === QUOTE)
+    return Buffer.concat([Buffer.from('{"role":"user","content":'), input, Buffer.from('}')]);
+  return listItems(input);
+}
+
+/** What is between the brackets of a JSON list. Undefined for any other value. */
+export function listItems(value: Buffer): Buffer | undefined {
+  if (value[0] !== OPEN_ARRAY) return undefined;
+  const items = value.subarray(1, -1);
+  return items.some((byte) => byte > 0x20) ? items : NO_BYTES;
+}
+
+/** Undefined unless `items` starts with `first`. */
+function itemsAfter(first: Buffer, items: Buffer): Buffer | undefined {
+  if (first.length === 0) return items;
+  return first.equals(items.subarray(0, first.length)) ? items.subarray(first.length + 1) : undefined;
+}
+
+function joinItems(lists: readonly (Buffer | undefined)[]): Buffer {
+  const parts: Buffer[] = [];
+  for (const list of lists) if (list !== undefined && list.length > 0) parts.push(COMMA, list);
+  return Buffer.concat(parts.slice(1));
+}
+
+/** Replaces the previous response and the input. All other bytes stay. */
+function withInput(
+  event: EventFields,
+  previous: string,
+  lists: readonly (Buffer | undefined)[],
+): Buffer | undefined {
+  const previousAt = event.span(PREVIOUS);
+  if (previousAt === undefined) return undefined;
+  const inputAt = event.span('input');
+  const input = [Buffer.from(inputAt ? '[' : ',"input":['), joinItems(lists), Buffer.from(']')];
+  const edits: [ValueSpan, Buffer[]][] = [
+    [previousAt, [Buffer.from(previous)]],
+    [inputAt ?? { start: previousAt.end, end: previousAt.end }, input],
+  ];
+  const parts: Buffer[] = [];
+  let from = 0;
+  for (const [{ start, end }, value] of edits.sort(([a], [b]) => a.start - b.start)) {
+    parts.push(event.bytes.subarray(from, start), ...value);
+    from = end;
+  }
+  return Buffer.concat([...parts, event.bytes.subarray(from)]);
+}
+
+/** Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it. */
+function toReplayed(event: Buffer): Buffer {
+  if (!event.includes('"reasoning"')) return event;
+  const request = new RequestDocument(event);
+  const isLost = (item: JsonObject): boolean => item.type === 'reasoning' && !item.encrypted_content;
+  const input = request.get('store') === false ? mapsOf(request.get('input')) : [];
+  if (!input.some(isLost)) return event;
+  const withoutId = (item: JsonObject): JsonObject =>
+    item.type === 'reasoning' || item.type === 'item_reference' ? item : { ...item, id: undefined };
+  request.set('input', input.filter((item) => !isLost(item)).map(withoutId));
+  return request.toBytes();
+}

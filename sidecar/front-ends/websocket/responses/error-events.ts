@@ -1,0 +1,68 @@
+// The error events of Responses over WebSocket. They carry the status and the headers that HTTP would have had.
+
+import { CODEX } from '../../../../common/agent-env/clients.ts';
+import { type JsonObject, mapOf, numberOf, parseJson } from '../../../protocol/json/json.ts';
+import type { HttpResponse } from '../../../protocol/protocol.ts';
+import type { Fields } from '../../../transport/http1/fields.ts';
+import type { EventFields } from '../event-fields.ts';
+
+/**
+ * Renders a denial. Codex reads `headers` beside the error, and the SDKs declare them within it.
+ *
+ * Codex (seen with 0.177) needs two other forms. It gives up after an error with 429, but waits after a response that
+ * has failed with the same error. It repeats a call twelve times after 403, and not at all after 400,
+ * whose whole event it prints.
+ */
+export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
+  const headers = Object.fromEntries(given);
+  const error: JsonObject = { ...mapOf(mapOf(parseJson(Buffer.from(body))).error), headers };
+  const isCodex = CODEX.userAgent.test(userAgent);
+  if (isCodex && error.code === 'rate_limit_exceeded') {
+    const response = {
+      id: `resp_${headers['flyball-decision']}`,
+      object: 'response',
+      status: 'failed',
+      error,
+    };
+    return JSON.stringify({
+      type: 'response.failed',
+      sequence_number: 0,
+      response: { ...response, output: [] },
+    });
+  }
+  if (isCodex && status === 403)
+    return JSON.stringify({
+      type: 'error',
+      status: 400,
+      error: { code: error.code, message: error.message },
+    });
+  return JSON.stringify({ type: 'error', status, error, headers });
+}
+
+/** The status and the headers in an upstream's error event. The status is undefined if it has none. */
+export function readErrorEvent(event: Buffer): {
+  readonly status: number | undefined;
+  readonly fields: Fields;
+} {
+  const { status, status_code, headers, error } = mapOf(parseJson(event));
+  const given = numberOf(status ?? status_code);
+  const fields = Object.entries({ ...mapOf(headers), ...mapOf(mapOf(error).headers) })
+    .filter(([name, value]) => /^(?:retry-after|x-ratelimit-)/i.test(name) && typeof value !== 'object')
+    .flatMap(([name, value]) => [name, String(value)]);
+  return { status: Number.isInteger(given) && given >= 400 && given < 600 ? given : undefined, fields };
+}
+
+/**
+ * Declines a `response.steer` as a model without steering does. The upstream would start a response of its own for it,
+ * which could be neither held nor capped.
+ */
+export function toSteerFailure(steer: EventFields): string {
+  const error = {
+    type: 'invalid_request_error',
+    code: 'steering_not_supported',
+    message: 'Flyball does not forward steering: send the input with the next response.create.',
+  };
+  const start = JSON.stringify({ type: 'response.steer.failed', sequence_number: 0, error }).slice(0, -1);
+  const previous = JSON.stringify(steer.text('previous_response_id'));
+  return `${start},"steer":{"previous_response_id":${previous},"input":${steer.value('input').toString() || '[]'}}}`;
+}

@@ -1,0 +1,144 @@
+// The call of one `response.create`: sends it when it is allowed, passes its events on, and notes its output.
+
+import { crc32 } from 'node:zlib';
+import type { Endpoint, HttpResponse } from '../../../protocol/protocol.ts';
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
+import { toFrames } from '../event-frames.ts';
+import type { ProxiedSocket } from '../proxied-socket.ts';
+import type { SocketCall } from '../socket-call.ts';
+import type { KeptConversation } from './conversations.ts';
+import { type CreateEvent, listItems } from './create-event.ts';
+import { readErrorEvent } from './error-events.ts';
+
+const ITEM_DONE = 'response.output_item.done';
+const LAST_TYPES: ReadonlySet<string> = new Set([
+  'response.completed',
+  'response.incomplete',
+  'response.failed',
+]);
+
+/** An error within an answer may be followed by `response.failed`, which has the usage. It is awaited for this long. */
+const AFTER_ERROR_MS = 500;
+
+/** The lane of a call. */
+type CallLane = {
+  /** Sends an event to the agent. */
+  deliver(event: Buffer): void;
+  deny(denial: HttpResponse): void;
+  /** Called once. `conversation` is undefined unless the agent can continue from a response. */
+  ended(conversation: KeptConversation | undefined): void;
+};
+
+export class LaneCall {
+  readonly #socket: ProxiedSocket;
+  readonly #event: CreateEvent;
+  readonly #lane: CallLane;
+  readonly #call: SocketCall;
+  /** The items that the agent has received. Undefined if they do not tell what the upstream's conversation holds. */
+  #output: Buffer[] | undefined = [];
+  #outputBytes = 0;
+  /** Checksums of the output from the upstream and of that for the agent. They differ if a tool call was withheld. */
+  #receivedSum = 0;
+  #deliveredSum = 0;
+  #sends = 0;
+  #model = '';
+  #id = '';
+  #afterError: NodeJS.Timeout | undefined;
+
+  constructor(socket: ProxiedSocket, event: CreateEvent, lane: CallLane) {
+    this.#socket = socket;
+    this.#event = event;
+    this.#lane = lane;
+    this.#call = socket.createCall({
+      send: (body) => this.#send(body),
+      deliver: (delivered) => this.#deliver(delivered),
+      deny: lane.deny,
+      ended: () => this.#ended(),
+    });
+  }
+
+  get isRunning(): boolean {
+    return this.#call.isRunning;
+  }
+
+  start(endpoint: Endpoint): void {
+    this.#call.start(endpoint, this.#event.whole);
+  }
+
+  /** The agent has changed the running response, so its history cannot be told from its events. */
+  forgetOutput(): void {
+    this.#output = undefined;
+  }
+
+  /** Takes an event of the running call from the upstream. */
+  receive(type: string, event: Buffer): void {
+    if (type === 'error') {
+      this.#receiveError(event);
+      return;
+    }
+    const isLast = LAST_TYPES.has(type);
+    if (isLast || type === ITEM_DONE) this.#receivedSum = crc32(event, this.#receivedSum);
+    if (isLast) clearTimeout(this.#afterError);
+    this.#call.receive(toFrames([event]), isLast);
+  }
+
+  /** Takes events of the type `TEXT_DELTA`. */
+  receiveText(events: readonly Buffer[]): void {
+    this.#call.receive(toFrames(events), false);
+  }
+
+  #receiveError(event: Buffer): void {
+    const call = this.#call;
+    const { status, fields } = readErrorEvent(event);
+    if (!call.hasBegun) call.reject(status ?? 400, fields, event);
+    else if (status !== undefined) call.receive(toFrames([event]), true);
+    else {
+      this.#afterError ??= setTimeout(() => call.receive(NO_BYTES, true), AFTER_ERROR_MS);
+      call.receive(toFrames([event]), false);
+    }
+  }
+
+  #send(body: Buffer): void {
+    const { message, model } = this.#event.toSent(body, this.#sends > 0);
+    this.#sends += 1;
+    this.#model = model;
+    this.#socket.toUpstream({ data: message, isBinary: false });
+  }
+
+  #deliver(event: Buffer): void {
+    this.#lane.deliver(event);
+    const type = typeOf(event);
+    if (type === TEXT_DELTA) return;
+    if (type === ITEM_DONE || LAST_TYPES.has(type)) this.#deliveredSum = crc32(event, this.#deliveredSum);
+    if (type === ITEM_DONE) this.#keep(EventFields.of(event)?.value('item') ?? NO_BYTES);
+    else if (type === 'response.completed' || type === 'response.incomplete') this.#readLast(event);
+  }
+
+  #readLast(event: Buffer): void {
+    const response = EventFields.of(EventFields.of(event)?.value('response') ?? NO_BYTES);
+    this.#id = response?.text('id') ?? '';
+    // Some servers send items only here.
+    if (response !== undefined && this.#outputBytes === 0)
+      this.#keep(listItems(response.value('output')) ?? NO_BYTES);
+  }
+
+  #keep(item: Buffer): void {
+    this.#outputBytes += item.length;
+    if (this.#outputBytes > this.#socket.context.maxBodyBytes) this.forgetOutput();
+    this.#output?.push(item);
+  }
+
+  #ended(): void {
+    clearTimeout(this.#afterError);
+    const output = this.#output;
+    if (output === undefined || this.#id === '') {
+      this.#lane.ended(undefined);
+      return;
+    }
+    const isAsItCame = this.#sends === 1 && this.#receivedSum === this.#deliveredSum;
+    const { root } = this.#event;
+    const items = this.#event.itemsWith(output);
+    this.#lane.ended({ id: this.#id, items, root, model: isAsItCame ? this.#model : undefined });
+  }
+}

@@ -1,0 +1,204 @@
+// Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
+// after the other, as they do at the provider.
+
+import { CODEX } from '../../../../common/agent-env/clients.ts';
+import { malformed } from '../../../call/denials.ts';
+import { CLIENT_HEADER } from '../../../identity/header-roles.ts';
+import { changeFacts } from '../../../protocol/changed-endpoint.ts';
+import type { Endpoint, HttpResponse } from '../../../protocol/protocol.ts';
+import { routeOf } from '../../../protocol/route.ts';
+import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
+import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
+import { CLOSE } from '../socket-peer.ts';
+import type { Conversations } from './conversations.ts';
+import { CreateEvent } from './create-event.ts';
+import { toErrorEvent, toSteerFailure } from './error-events.ts';
+import { LaneCall } from './lane-call.ts';
+
+const MAX_LANES = 64;
+
+/** Beyond this many events that wait for their lane, or `--max-body` bytes of them, the agent is not read. */
+const MAX_WAITING = 64;
+
+/** Events of the agent that start no response. */
+const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
+
+/**
+ * Events of the upstream that belong to an answer, or whose type cannot be read. Others, such as the replies to
+ * `CONTROLS`, pass at once.
+ */
+const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
+
+type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
+
+/** The answer to a warm-up that is not sent. Codex shows nothing, and sends its real call on a new socket. */
+const WARM_UP_SKIPPED = JSON.stringify({
+  type: 'error',
+  status: 400,
+  error: {
+    type: 'invalid_request_error',
+    code: 'warm_up_skipped',
+    message: 'Flyball has skipped the warm-up.',
+  },
+});
+
+export class ResponsesSession implements Session {
+  readonly #socket: ProxiedSocket;
+  readonly #conversations: Conversations;
+  readonly #endpoint: Endpoint;
+  /** By `stream_id`; '' is the lane of events without one. */
+  readonly #lanes = new Map<string, Lane>();
+  /** What waits in all lanes. */
+  readonly #waiting = { events: 0, bytes: 0 };
+  #hasNamedLanes = false;
+  /** Text events of one call that came in one read. They pass its `Exchange` together, as they do over HTTP. */
+  #text: { readonly call: LaneCall; readonly events: Buffer[] } | undefined;
+
+  constructor(socket: ProxiedSocket, conversations: Conversations) {
+    const { upstream, target } = socket.request;
+    const route = routeOf(upstream.service, 'POST', target.path);
+    if (route.kind !== 'metered') throw new Error('a socket for responses was opened at another path');
+    this.#socket = socket;
+    this.#conversations = conversations;
+    // On a socket every answer is a stream, whatever the event says.
+    this.#endpoint = changeFacts(route.endpoint, (facts) => ({ ...facts, stream: true }));
+  }
+
+  fromAgent(message: Message): void {
+    const event = EventFields.of(message.data);
+    const type = event?.text('type') ?? '';
+    if (event === undefined) this.#refuse('', 'An event must be one JSON object, with each field once.');
+    else if (type === 'response.create') this.#enqueue(event);
+    else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
+    else if (CONTROLS.has(type)) {
+      for (const { call } of this.#lanes.values()) call?.forgetOutput();
+      this.#socket.toUpstream(message);
+    } else
+      this.#refuse('', 'The type of the event is not known, so it cannot be governed: send response.create.');
+  }
+
+  fromUpstream(message: Message): void {
+    const { data } = message;
+    const type = typeOf(data);
+    const call = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '')?.call;
+    if (type !== TEXT_DELTA || call !== this.#text?.call) this.#passText();
+    if (type === TEXT_DELTA && call?.isRunning) this.#collectText(call, data);
+    else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
+    else if (call?.isRunning) call.receive(type, data);
+    else if (type === 'error') this.#socket.toAgent(message);
+    // Nothing has decided this output, or the tool calls in it.
+    else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
+  }
+
+  closed(): void {
+    this.#passText();
+    for (const lane of this.#lanes.values()) this.#conversations.forget(lane);
+  }
+
+  #collectText(call: LaneCall, event: Buffer): void {
+    if (this.#text === undefined) queueMicrotask(() => this.#passText());
+    this.#text ??= { call, events: [] };
+    this.#text.events.push(event);
+  }
+
+  #passText(): void {
+    const text = this.#text;
+    this.#text = undefined;
+    text?.call.receiveText(text.events);
+  }
+
+  #enqueue(event: EventFields): void {
+    if (isCostlyWarmUp(this.#socket, this.#endpoint, event)) {
+      this.#socket.reply(Buffer.from(WARM_UP_SKIPPED));
+      return;
+    }
+    const name = event.text('stream_id');
+    const lane = this.#lanes.get(name) ?? { name, waiting: [], call: undefined };
+    if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
+      this.#refuse(
+        name,
+        `A socket may have ${MAX_LANES} values of stream_id: use one again, or open another.`,
+      );
+      return;
+    }
+    this.#lanes.set(name, lane);
+    this.#hasNamedLanes ||= name !== '';
+    lane.waiting.push(event);
+    this.#waiting.events += 1;
+    this.#waiting.bytes += event.bytes.length;
+    this.#advance(lane);
+  }
+
+  /** Starts the next call of a free lane. */
+  #advance(lane: Lane): void {
+    const socket = this.#socket;
+    const event = lane.call === undefined && !socket.isClosing ? lane.waiting.shift() : undefined;
+    const waiting = this.#waiting;
+    waiting.events -= event === undefined ? 0 : 1;
+    waiting.bytes -= event?.bytes.length ?? 0;
+    if (waiting.events >= MAX_WAITING || waiting.bytes >= socket.context.maxBodyBytes)
+      socket.agent.hold(this);
+    else socket.agent.release(this);
+    if (event === undefined) return;
+    lane.call = new LaneCall(socket, this.#toCreateEvent(event), {
+      deliver: (delivered) => socket.toAgent({ data: withLane(delivered, lane.name), isBinary: false }),
+      deny: (denial) => this.#deny(lane.name, denial),
+      ended: (conversation) => {
+        lane.call = undefined;
+        if (conversation !== undefined && !socket.isClosing) this.#conversations.keep(lane, conversation);
+        this.#advance(lane);
+      },
+    });
+    lane.call.start(this.#endpoint);
+  }
+
+  /** A lane may continue from the response of another. */
+  #toCreateEvent(event: EventFields): CreateEvent {
+    const conversations = this.#conversations;
+    const previous = event.text('previous_response_id');
+    const earlier = [...this.#lanes.values()]
+      .map((lane) => conversations.of(lane))
+      .find((kept) => kept?.id === previous);
+    return new CreateEvent(event, earlier, conversations.maxBytes);
+  }
+
+  #refuse(lane: string, problem: string): void {
+    this.#deny(lane, this.#socket.record(malformed(problem)));
+  }
+
+  #deny(lane: string, denial: HttpResponse): void {
+    const event = toErrorEvent(denial, this.#socket.caller.headers.single.get(CLIENT_HEADER));
+    this.#socket.reply(withLane(Buffer.from(event), lane));
+  }
+}
+
+/** Events that the sidecar has written lack the name of their lane. */
+function withLane(event: Buffer, lane: string): Buffer {
+  if (lane === '' || laneOf(event) !== '') return event;
+  const field = Buffer.from(`,"stream_id":${JSON.stringify(lane)}}`);
+  return Buffer.concat([event.subarray(0, event.lastIndexOf('}')), field]);
+}
+
+function laneOf(event: Buffer): string {
+  return EventFields.of(event)?.text('stream_id') ?? '';
+}
+
+// Codex opens each socket with a warm-up, a `response.create` that generates nothing. It works as well without one.
+
+/** Whether this is a warm-up of Codex that would take a request, or a place in a queue, from the next call. */
+function isCostlyWarmUp(
+  { context, caller }: Pick<Handshake, 'context' | 'caller'>,
+  endpoint: Endpoint,
+  event: EventFields,
+): boolean {
+  const isWarmUp = event.value('generate').toString('latin1', 0, 8) === 'false';
+  if (!isWarmUp || !CODEX.userAgent.test(caller.headers.single.get(CLIENT_HEADER) ?? '')) return false;
+  const parsed = endpoint.parseRequest(event.bytes);
+  const [call] = parsed.kind === 'parsed' ? parsed.facts.calls : [];
+  if (parsed.kind === 'invalid' || call === undefined) return false;
+  const { request } = caller.meter(call, { facts: parsed.facts });
+  const preview = context.admissions.preview(request);
+  if (preview.kind !== 'allow') return true;
+  return (preview.chain.whole ?? preview.chain).rules.some(({ unit }) => unit === 'Requests');
+}

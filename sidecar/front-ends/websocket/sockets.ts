@@ -1,0 +1,231 @@
+// The front end for WebSockets. It answers handshakes and keeps the open sockets. Start here to follow a socket:
+// 1. `serve` verifies the caller, and checks that the socket can be governed.
+// 2. The socket is opened at the upstream, before the agent gets its 101.
+// 3. proxied-socket.ts connects both, and a `Session` turns their messages into calls.
+// 4. socket-call.ts hands each call to an `Exchange` (../http-proxy/exchange.ts).
+
+import { UNKNOWN } from '../../../core/call/call.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { denial, stopping } from '../../call/denials.ts';
+import { deny } from '../../call/deny.ts';
+import { sendResponse } from '../../protocol/response/send-response.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import type { ResponseHandler, Switched, Transfer } from '../../transport/http1/dispatcher.ts';
+import { withoutFields } from '../../transport/http1/fields.ts';
+import type { ResponseHead } from '../../transport/http1/head.ts';
+import { TransferError } from '../../transport/http1/transfer-error.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { upstreamFailed } from '../../upstream/upstream-error.ts';
+import { readAnswerHeaders } from '../http/header-pass.ts';
+import { maxHeldBytes } from '../http/held-bodies.ts';
+import { ProxiedRequest } from '../http/proxied-request.ts';
+import type { ProxyContext } from '../http/proxy-context.ts';
+import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http/socket-front-end.ts';
+import { toUpstreamRequest } from '../http/upstream-request.ts';
+import { type Handshake, ProxiedSocket, type Session } from './proxied-socket.ts';
+import { openVoiceSession, voiceDenialOf } from './realtime/voice-sessions.ts';
+import { Conversations } from './responses/conversations.ts';
+import { ResponsesSession } from './responses/responses-session.ts';
+
+/** The most sockets, open or opening. Each has two connections. */
+const MAX_SOCKETS = 1_024;
+
+/** Codex waits 15 s for a handshake. After this time it is better served over HTTP. */
+const RESPONSES_HANDSHAKE_MS = 5_000;
+const VOICE_HANDSHAKE_MS = 30_000;
+
+/** For this long, an upstream without Responses over WebSocket is not asked again. */
+const DECLINED_MS = 60_000;
+
+/** Statuses that say that the upstream has no such socket, whoever asks. */
+const NO_SUCH_SOCKET: ReadonlySet<number> = new Set([200, 404, 405, 426, 501]);
+
+export class Sockets implements SocketFrontEnd {
+  readonly #context: ProxyContext;
+  readonly #start: StartExchange;
+  readonly #conversations: Conversations;
+  /** The socket of each handshake; undefined while it is opening. */
+  readonly #sockets = new Map<Handshake, ProxiedSocket | undefined>();
+  readonly #declined = new Map<Upstream, { readonly untilMs: number; readonly denial: Denial }>();
+  readonly #ticking: NodeJS.Timeout;
+  #isDraining = false;
+
+  constructor(context: ProxyContext, start: StartExchange) {
+    this.#context = context;
+    this.#start = start;
+    this.#conversations = new Conversations(context.maxBodyBytes, maxHeldBytes(context.maxBodyBytes));
+    this.#ticking = setInterval(() => {
+      for (const socket of this.#sockets.values()) socket?.session.tick?.();
+    }, 1_000).unref();
+  }
+
+  serve(request: SocketRequest): void {
+    const context = this.#context;
+    const proxied = new ProxiedRequest(context, request.messages, request.target, request.upstream);
+    proxied.caller.verify((denial) => {
+      if (!request.messages.connection.isOpen) return;
+      const handshake = { context, start: this.#start, request, caller: proxied };
+      const reason = denial ?? this.#denialOf(handshake);
+      if (reason === undefined) this.#connect(handshake);
+      else refuse(handshake, reason);
+    });
+  }
+
+  drain(): void {
+    this.#isDraining = true;
+    clearInterval(this.#ticking);
+    for (const socket of this.#sockets.values()) socket?.drain();
+  }
+
+  #denialOf(handshake: Handshake): Denial | undefined {
+    const { context, request, caller } = handshake;
+    if (this.#isDraining) return stopping(request.messages.connection.id);
+    if (this.#sockets.size >= MAX_SOCKETS) return useHttp(`${MAX_SOCKETS} WebSockets are open already.`);
+    if (request.kind !== 'responses') return voiceDenialOf(handshake);
+    const declined = this.#declined.get(request.upstream);
+    if (declined !== undefined && declined.untilMs > context.clock.nowMs()) return declined.denial;
+    return context.governor.active.stopDenialOf(caller.identify());
+  }
+
+  #connect(handshake: Handshake): void {
+    const { kind, messages } = handshake.request;
+    const timeoutMs = kind === 'responses' ? RESPONSES_HANDSHAKE_MS : VOICE_HANDSHAKE_MS;
+    this.#sockets.set(handshake, undefined);
+    const opening = new UpstreamHandshake(handshake, timeoutMs, (result) => {
+      if (result.kind === 'switched') this.#open(handshake, result.switched);
+      else if (kind === 'responses') refuse(handshake, this.#decline(handshake.request.upstream, result));
+      else if (result.kind === 'failed') refuse(handshake, upstreamFailed(result.error, result.wasSent));
+      else passRefusal(handshake, result);
+    });
+    messages.response.on('close', () => {
+      opening.abort();
+      this.#sockets.delete(handshake);
+    });
+  }
+
+  #open(handshake: Handshake, switched: Switched): void {
+    const fields = [
+      'connection',
+      'Upgrade',
+      'upgrade',
+      'websocket',
+      ...readAnswerHeaders(switched.fields).forwarded,
+    ];
+    const agent = handshake.request.messages.switchProtocols?.(fields);
+    if (agent === undefined) throw new Error('a WebSocket was served for a request that is no upgrade');
+    const socket = new ProxiedSocket(handshake, agent, switched, (opened) => this.#openSession(opened));
+    this.#sockets.set(handshake, socket);
+    if (this.#isDraining) socket.drain();
+  }
+
+  #openSession(socket: ProxiedSocket): Session {
+    return socket.request.kind === 'responses'
+      ? new ResponsesSession(socket, this.#conversations)
+      : openVoiceSession(socket);
+  }
+
+  /** Always 426: only then does Codex go on over HTTP at once, where it gets the real error. */
+  #decline(upstream: Upstream, result: Exclude<HandshakeResult, { kind: 'switched' }>): Denial {
+    const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
+    const status = result.kind === 'refused' ? result.head.status : 0;
+    const declined = useHttp(
+      failure?.detail ?? `The upstream answered the WebSocket handshake with ${status}.`,
+    );
+    if (NO_SUCH_SOCKET.has(status) || failure?.reason === 'UPSTREAM_TIMEOUT')
+      this.#declined.set(upstream, { untilMs: this.#context.clock.nowMs() + DECLINED_MS, denial: declined });
+    return declined;
+  }
+}
+
+function useHttp(cause: string): Denial {
+  return denial('INVALID', 'UPGRADE_NOT_FORWARDED', `${cause} Send each call over HTTP instead.`);
+}
+
+function refuse({ context, request, caller }: Handshake, reason: Denial): void {
+  const { response } = request.messages;
+  const identified = caller.identify();
+  // A socket that goes on over HTTP is not a denied call of its upstream.
+  const call = reason.reason === 'UPGRADE_NOT_FORWARDED' ? { ...identified, upstream: UNKNOWN } : identified;
+  response.keepsAlive = false;
+  sendResponse(response, caller.toDenialResponse(deny(context, { call, denial: reason })));
+}
+
+function passRefusal(
+  { request }: Handshake,
+  { head, body }: Extract<HandshakeResult, { kind: 'refused' }>,
+): void {
+  const { response } = request.messages;
+  const { forwarded } = readAnswerHeaders(head.fields);
+  response.keepsAlive = false;
+  response.begin(head.status, [...forwarded, 'content-length', String(body.length)], head.reason);
+  response.end(body);
+}
+
+/** The most bytes of an error response that are passed on. */
+const MAX_REFUSAL_BYTES = 64 * 1_024;
+
+type HandshakeResult =
+  | { readonly kind: 'switched'; readonly switched: Switched }
+  | { readonly kind: 'refused'; readonly head: ResponseHead; readonly body: Buffer }
+  | { readonly kind: 'failed'; readonly error: unknown; readonly wasSent: boolean };
+
+/** Asks an upstream to open a WebSocket, through the dispatcher that has its CAs, its proxy and its key. */
+class UpstreamHandshake implements ResponseHandler {
+  readonly #done: (result: HandshakeResult) => void;
+  readonly #timer: NodeJS.Timeout;
+  readonly #transfer: Transfer;
+  #wasSent = false;
+  #head: ResponseHead | undefined;
+  #body: Buffer = NO_BYTES;
+
+  /** Calls `done` once, within `timeoutMs`, unless it is aborted. The agent's own handshake key is sent. */
+  constructor({ request, caller }: Handshake, timeoutMs: number, done: (result: HandshakeResult) => void) {
+    const { messages, upstream, target } = request;
+    // The sidecar reads every message, so it negotiates no compression.
+    const forwarded = withoutFields(caller.headers.forwarded, ['sec-websocket-extensions']);
+    const sent = { headers: { ...caller.headers, forwarded }, body: NO_BYTES, splices: [] };
+    const outgoing = toUpstreamRequest(messages, upstream, target, { ...sent, idleTimeoutMs: 2 * timeoutMs });
+    this.#done = done;
+    this.#timer = setTimeout(() => this.onError(new TransferError('RESPONSE_TIMEOUT')), timeoutMs);
+    this.#transfer = upstream.dispatcher.dispatch({ ...outgoing, upgrade: 'websocket' }, this);
+  }
+
+  abort(): void {
+    clearTimeout(this.#timer);
+    this.#transfer.abort();
+  }
+
+  onSent(): void {
+    this.#wasSent = true;
+  }
+
+  onSwitched(switched: Switched): void {
+    clearTimeout(this.#timer);
+    this.#done({ kind: 'switched', switched });
+  }
+
+  onHead(head: ResponseHead): void {
+    this.#head = head;
+  }
+
+  onData(data: Buffer): void {
+    this.#body = Buffer.concat([this.#body, data]);
+    if (this.#body.length <= MAX_REFUSAL_BYTES) return;
+    this.abort();
+    this.#body = NO_BYTES;
+    this.onEnd(NO_BYTES);
+  }
+
+  onEnd(data: Buffer): void {
+    clearTimeout(this.#timer);
+    const head = this.#head;
+    if (head !== undefined) this.#done({ kind: 'refused', head, body: Buffer.concat([this.#body, data]) });
+  }
+
+  onError(error: unknown): void {
+    clearTimeout(this.#timer);
+    // Deferred, because a dispatcher may fail before it has returned the transfer.
+    queueMicrotask(() => this.#transfer.abort());
+    this.#done({ kind: 'failed', error, wasSent: this.#wasSent });
+  }
+}

@@ -1,0 +1,240 @@
+// Relays messages between an MCP client and a stdio server. A counted line is forwarded unchanged once every sidecar
+// allows it.
+
+import type { Readable, Writable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import { isMap } from '../../../core/common/plain-value.ts';
+import { readJson } from '../../protocol/http/json-body.ts';
+import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../protocol/http/json-rpc.ts';
+import { type JsonObject, parseJson } from '../../protocol/json/json.ts';
+import { JsonScan } from '../../protocol/json/json-scan.ts';
+import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
+import { isFree, readMcp } from '../message.ts';
+import { DENIED, MCP_UNRUN_CODES, takesToolResult, toErrorResult } from '../own-responses.ts';
+import { readLines, withoutInnerReturns } from './lines.ts';
+import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
+
+const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
+
+/** Maximum open calls. Each has its own connection to the sidecar. */
+const MAX_OPEN = 512;
+
+/**
+ * Messages keep their order, except that later messages overtake a held call after this time. The time is divided by
+ * the number of waiting calls, so that even MAX_OPEN calls delay a cancellation by less than two seconds.
+ */
+const IN_ORDER_MS = 250;
+
+/** The most ids of unanswered requests that are remembered. A cancelled request may never be answered. */
+const MAX_UNANSWERED = 10_000;
+
+/** The client or the server. */
+export type Peer = { readonly from: Readable; readonly to: Writable };
+
+export type RelayParts = {
+  readonly client: Peer;
+  readonly server: Peer;
+  /** The sidecars decide in this order. The first that does not allow a call ends the sequence. */
+  readonly sidecars: readonly SidecarClient[];
+  warn(problem: string): void;
+};
+
+/** A line that is being decided or executed, with the ids of its requests that have no response yet. */
+type OpenLine = {
+  ids: readonly RpcId[];
+  /** The ids of its requests that did not run. */
+  readonly unrun: RpcId[];
+  /** The decisions of the sidecars that have allowed it. */
+  readonly allowed: Extract<MessageDecision, { kind: 'allowed' }>[];
+  readonly ending: AbortController;
+};
+
+type OpenRequest = { readonly open: OpenLine; readonly id: RpcId };
+
+/** A request or a response. */
+type IdentifiedMessage = JsonObject & { readonly id: RpcId };
+
+type AskedLine = { readonly requests: readonly IdentifiedMessage[]; readonly isBatch: boolean };
+
+export class Relay {
+  readonly #parts: RelayParts;
+  readonly #open = new Set<OpenLine>();
+  readonly #deciding = new Set<Promise<void>>();
+  /**
+   * The requests that the server has not answered, by `roundedKeyOf`. Undefined once two of them may have had one id:
+   * from then on an error does not show which request did not run.
+   */
+  #unanswered: Set<string> | undefined = new Set();
+
+  constructor(parts: RelayParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the server's output has ended and is fully relayed. No call is open then. Never rejects. */
+  async run(): Promise<void> {
+    const { client, server } = this.#parts;
+    // A stream error ends that side. The other side notices when its own input ends.
+    const ignore = (): void => undefined;
+    client.to.on('error', ignore);
+    server.to.on('error', ignore);
+    void this.#readClient()
+      .catch(ignore)
+      .then(() => server.to.end());
+    await this.#readServer().catch(ignore);
+    client.from.destroy();
+    await Promise.all(Array.from(this.#open, (open) => this.#close(open)));
+  }
+
+  async #readClient(): Promise<void> {
+    const { client, warn } = this.#parts;
+    for await (const line of readLines(client.from, MAX_LINE_BYTES)) {
+      if (client.from.readableAborted) return;
+      if (line === undefined) warn(tooLong('client'));
+      else await this.#fromClient(withoutInnerReturns(line));
+    }
+    await Promise.all(this.#deciding);
+  }
+
+  async #fromClient(line: Buffer): Promise<void> {
+    const json = readJson(line);
+    const read = readMcp(json);
+    const messages = read.kind === 'mcp' ? read.body.messages : [];
+    for (const { cancels } of messages)
+      if (cancels !== undefined) await this.#end(this.#find(cancels, exactKeyOf), false);
+    const isCounted =
+      read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
+    const value = json?.value ?? parseJson(line);
+    const asked = { requests: messagesIn(line, value).filter(isRequest), isBatch: Array.isArray(value) };
+    if (!isCounted) return this.#toServer(line, asked);
+    if (this.#open.size >= MAX_OPEN)
+      return this.#fail(
+        asked,
+        `${MAX_OPEN} calls are open. The call was not executed. Repeat it when some have ended.`,
+      );
+    const deciding = this.#decide(line, asked).finally(() => this.#deciding.delete(deciding));
+    this.#deciding.add(deciding);
+    await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
+  }
+
+  async #decide(line: Buffer, asked: AskedLine): Promise<void> {
+    const ids = asked.requests.map(({ id }) => id);
+    const open: OpenLine = { ids, unrun: [], allowed: [], ending: new AbortController() };
+    this.#open.add(open);
+    const denial = await this.#askAll(line, open);
+    if (open.ending.signal.aborted) return;
+    if (denial === undefined) await this.#toServer(line, asked);
+    else open.unrun.push(...ids);
+    if (denial !== undefined || ids.length === 0) await this.#close(open);
+    if (denial?.kind === 'answered') await send(this.#parts.client, `${denial.response}\n`);
+    if (denial?.kind === 'failed') await this.#fail(asked, denial.problem);
+  }
+
+  /** Undefined if every sidecar allows the line. */
+  async #askAll(
+    line: Buffer,
+    open: OpenLine,
+  ): Promise<Exclude<MessageDecision, { kind: 'allowed' }> | undefined> {
+    for (const sidecar of this.#parts.sidecars) {
+      const decision = await sidecar.decide(line, open.ending.signal);
+      if (decision.kind !== 'allowed') return decision;
+      open.allowed.push(decision);
+    }
+    return undefined;
+  }
+
+  #toServer(line: Buffer, { requests }: AskedLine): Promise<void> {
+    for (const key of requests.map(({ id }) => roundedKeyOf(id))) {
+      if (this.#unanswered?.has(key) || this.#unanswered?.size === MAX_UNANSWERED)
+        this.#unanswered = undefined;
+      this.#unanswered?.add(key);
+    }
+    return send(this.#parts.server, line);
+  }
+
+  async #fail({ requests, isBatch }: AskedLine, problem: string): Promise<void> {
+    this.#parts.warn(problem);
+    const responses = requests.map(({ id, method, params }) =>
+      method === 'tools/call' && takesToolResult(params)
+        ? { jsonrpc: '2.0', id, result: toErrorResult(problem) }
+        : { jsonrpc: '2.0', id, error: { code: DENIED, message: problem } },
+    );
+    if (responses.length > 0)
+      await send(this.#parts.client, `${JSON.stringify(isBatch ? responses : responses[0])}\n`);
+  }
+
+  async #readServer(): Promise<void> {
+    const { server, warn } = this.#parts;
+    for await (const line of readLines(server.from, MAX_LINE_BYTES)) {
+      if (line === undefined) warn(tooLong('server'));
+      else await this.#fromServer(line);
+    }
+  }
+
+  async #fromServer(line: Buffer): Promise<void> {
+    const { client, sidecars } = this.#parts;
+    // The server numbers its own requests independently, so only responses are matched with the client's ids.
+    const responses = messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
+    for (const response of responses) {
+      const { id } = response;
+      const isCertain = this.#unanswered?.delete(roundedKeyOf(id)) === true;
+      const request = this.#find(id, exactKeyOf) ?? this.#find(id, roundedKeyOf);
+      await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
+    }
+    const hasList = responses.some(
+      ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
+    );
+    let edited = line;
+    if (hasList) for (const sidecar of sidecars) edited = await sidecar.edit(edited);
+    await send(client, edited);
+  }
+
+  /** The oldest open request whose id has the same key. */
+  #find(wanted: RpcId, keyOf: (id: RpcId) => string): OpenRequest | undefined {
+    const key = keyOf(wanted);
+    for (const open of this.#open) {
+      const id = open.ids.find((each) => keyOf(each) === key);
+      if (id !== undefined) return { open, id };
+    }
+    return undefined;
+  }
+
+  /** Ends a request that was answered or cancelled. */
+  async #end(request: OpenRequest | undefined, isUnrun: boolean): Promise<void> {
+    if (request === undefined) return;
+    const { open, id } = request;
+    open.ids = open.ids.filter((each) => each !== id);
+    // The error of a line that is still held is that of an earlier request with its id.
+    if (isUnrun && open.allowed.length === this.#parts.sidecars.length) open.unrun.push(id);
+    if (open.ids.length === 0) await this.#close(open);
+  }
+
+  /** Resolves when calls that did not run are refunded, so that the client can repeat them at once. */
+  async #close(open: OpenLine): Promise<void> {
+    const { unrun, allowed, ending } = open;
+    this.#open.delete(open);
+    if (unrun.length > 0) await Promise.all(allowed.map((decision) => decision.endUnrun(unrun)));
+    ending.abort();
+  }
+}
+
+/** `value` is the parsed line. */
+function messagesIn(line: Buffer, value: unknown): IdentifiedMessage[] {
+  const ids = readIds({ value, scan: new JsonScan(line) });
+  return [value].flat().flatMap((message, at) => {
+    const id = ids[at];
+    return isMap(message) && id !== undefined ? [{ ...message, id }] : [];
+  });
+}
+
+function isRequest({ method }: IdentifiedMessage): boolean {
+  return method !== undefined;
+}
+
+/** Resolves when the bytes are flushed, or the peer has closed. */
+function send({ to }: Peer, bytes: Buffer | string): Promise<void> {
+  return new Promise((resolve) => to.write(bytes, () => resolve()));
+}
+
+function tooLong(side: string): string {
+  return `A message of the ${side} was dropped: it is longer than ${MAX_LINE_BYTES} bytes.`;
+}

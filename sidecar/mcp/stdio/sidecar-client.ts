@@ -1,0 +1,90 @@
+// Sends the messages of a stdio server to a sidecar for a decision. The server side is
+// sidecar/mcp/stdio-route.ts.
+
+import { type IncomingMessage, request } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { isMap } from '../../../core/common/plain-value.ts';
+import type { RpcId } from '../../protocol/http/json-rpc.ts';
+import { parseJson } from '../../protocol/json/json.ts';
+import { DENIED } from '../own-responses.ts';
+
+/** A sidecar holds a call for 15 s at most. */
+const TIMEOUT_MS = 45_000;
+
+export type MessageDecision =
+  /** `endUnrun` ends the calls, and says which of them did not run. It never rejects. */
+  | { readonly kind: 'allowed'; endUnrun(ids: readonly RpcId[]): Promise<unknown> }
+  /** The message must not reach the server. `response` goes to the client. */
+  | { readonly kind: 'answered'; readonly response: Buffer }
+  /** The message must not reach the server, and there is no response. `problem` says why. */
+  | { readonly kind: 'failed'; readonly problem: string };
+
+export class SidecarClient {
+  readonly #url: URL;
+
+  /** `base` may name an agent in its path. */
+  constructor(base: URL, server: string) {
+    this.#url = new URL(`${base.pathname.replace(/\/+$/, '')}/v1/mcp/${server}/`, base);
+  }
+
+  /** Decides a message of the client. Its calls count as running until `ended` aborts. Never rejects. */
+  async decide(message: Buffer, ended: AbortSignal): Promise<MessageDecision> {
+    try {
+      const response = await this.#post('request', message, ended);
+      if (response.statusCode === 202) {
+        const route = `response/${response.headers['reservation-id']}`;
+        return { kind: 'allowed', endUnrun: (ids) => this.#pass(route, toErrors(ids)) };
+      }
+      const body = await buffer(response);
+      if (response.statusCode === 200) return { kind: 'answered', response: body };
+      const problem = parseJson(body);
+      if (isMap(problem) && typeof problem.detail === 'string')
+        return { kind: 'failed', problem: problem.detail };
+    } catch {
+      // Handled below, like a response that does not come from a sidecar.
+    }
+    const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report it.`;
+    return { kind: 'failed', problem };
+  }
+
+  /**
+   * Has the sidecar filter a list response of the server. If the sidecar is unavailable, the list is unchanged, but no
+   * tool can be called.
+   */
+  edit(message: Buffer): Promise<Buffer> {
+    return this.#pass('response', message);
+  }
+
+  async #pass(route: string, message: Buffer): Promise<Buffer> {
+    try {
+      const response = await this.#post(route, message, undefined);
+      const body = await buffer(response);
+      return response.statusCode === 200 ? body : message;
+    } catch {
+      return message;
+    }
+  }
+
+  #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
+      // No HTTP agent: the arguments must not reach a proxy of the environment, and the connection must end with the
+      // call.
+      const sent = request(
+        new URL(route, this.#url),
+        { method: 'POST', agent: false, signal },
+        (response) => {
+          clearTimeout(timer);
+          resolve(response);
+        },
+      );
+      const timer = setTimeout(() => sent.destroy(), TIMEOUT_MS).unref();
+      sent.on('error', reject).on('close', () => clearTimeout(timer));
+      sent.end(body);
+    });
+  }
+}
+
+/** The server's own errors may be long, and may quote arguments. */
+function toErrors(ids: readonly RpcId[]): Buffer {
+  return Buffer.from(JSON.stringify(ids.map((id) => ({ jsonrpc: '2.0', id, error: { code: DENIED } }))));
+}

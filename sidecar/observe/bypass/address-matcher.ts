@@ -1,0 +1,124 @@
+// Maps a remote address to an upstream, and rates how certain the match is.
+
+import { lookup, lookupService } from 'node:dns/promises';
+import { BlockList, isIP } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Sighting } from '../../../wire/pod-traffic.ts';
+import type { Destination } from './destinations.ts';
+import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
+
+/** The system's DNS resolver. Both methods may reject. */
+export type DnsResolver = {
+  addressesOf(host: string): Promise<readonly string[]>;
+  nameOf(address: string): Promise<string>;
+};
+
+export const SYSTEM_NAMES: DnsResolver = {
+  addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+  nameOf: async (address) => (await lookupService(address, 0)).hostname,
+};
+
+/** `sure`: only the upstream is at that address. `hint`: other sites may share it. */
+export type JudgedSighting = Sighting & {
+  readonly certainty: 'sure' | 'hint';
+  /** The address is in the provider's own network, where it serves more than models. */
+  readonly isAtProvider: boolean;
+};
+
+type Entry = {
+  readonly destination: Destination;
+  readonly networks: BlockList;
+  /** Each address with the time it was last resolved. Large providers return different addresses each time. */
+  readonly addresses: Map<string, number>;
+  /** The addresses of the last DNS answer that only this destination uses. */
+  alone: readonly string[];
+  askedMs: number;
+};
+
+/** How long a DNS answer is cached. */
+const FRESH_MS = 30_000;
+
+/** How long an address stays a hint after DNS has stopped returning it. */
+const REMEMBERED_MS = 600_000;
+
+/** How long to wait for DNS. A slower answer is used by the next scan. */
+const PATIENCE_MS = 2_000;
+
+/** Matches addresses to upstreams. A host name is resolved only while there is a connection to its port. */
+export class AddressMatcher {
+  readonly #entries: readonly Entry[];
+  readonly #names: DnsResolver;
+  readonly #clock: Clock;
+  #resolving: Promise<void> | undefined;
+
+  constructor(destinations: readonly Destination[], names: DnsResolver, clock: Clock) {
+    const distinct = new Map(destinations.map((each) => [JSON.stringify(each), each]));
+    this.#entries = [...distinct.values()].map((destination) => ({
+      destination,
+      networks: toBlockList(destination.networks),
+      addresses: new Map(),
+      alone: [],
+      askedMs: Number.NEGATIVE_INFINITY,
+    }));
+    this.#names = names;
+    this.#clock = clock;
+  }
+
+  /** The sightings among these remote endpoints: those that belong to an upstream. Never rejects. */
+  async judge(remotes: readonly TcpEndpoint[]): Promise<readonly JudgedSighting[]> {
+    const ports = new Set(remotes.map(({ port }) => port));
+    const entries = this.#entries.filter(({ destination }) => ports.has(destination.port));
+    this.#resolving ??= this.#resolve(entries).finally(() => {
+      this.#resolving = undefined;
+    });
+    await Promise.race([this.#resolving, pause(PATIENCE_MS, undefined, { ref: false })]);
+    return remotes.flatMap((remote) => {
+      const there = entries.filter(({ destination }) => destination.port === remote.port);
+      const provider = there.find(({ networks }) => networks.check(remote.address, familyOf(remote.address)));
+      const sure = provider ?? there.find((entry) => this.#isAlone(entry, remote.address));
+      const found = sure ?? there.find(({ addresses }) => addresses.has(remote.address));
+      if (found === undefined) return [];
+      const certainty = sure === undefined ? 'hint' : 'sure';
+      const { upstream } = found.destination;
+      return { upstream, address: formatEndpoint(remote), certainty, isAtProvider: provider !== undefined };
+    });
+  }
+
+  #isAlone({ alone, askedMs }: Entry, address: string): boolean {
+    return alone.includes(address) && this.#clock.nowMs() - askedMs <= 2 * FRESH_MS;
+  }
+
+  /** Resolves one name at a time, because calls need the same few threads for their own lookups. */
+  async #resolve(entries: readonly Entry[]): Promise<void> {
+    for (const entry of entries) {
+      if (this.#clock.nowMs() - entry.askedMs < FRESH_MS) continue;
+      const { destination, addresses } = entry;
+      const answer = (await this.#names.addressesOf(destination.host).catch(() => [])).map(toPlainAddress);
+      entry.alone = await this.#findAlone(destination, answer);
+      entry.askedMs = this.#clock.nowMs();
+      for (const address of answer) addresses.set(address, entry.askedMs);
+      for (const [address, atMs] of addresses)
+        if (entry.askedMs - atMs > REMEMBERED_MS) addresses.delete(address);
+    }
+  }
+
+  /** A reverse lookup distinguishes a Service from an alias, which may lead to an ingress or a CDN. */
+  async #findAlone({ host, isAlone }: Destination, answer: readonly string[]): Promise<readonly string[]> {
+    const [address] = answer;
+    if (isAlone !== 'if-service' || address === undefined) return isAlone ? answer : [];
+    const name = `.${await this.#names.nameOf(address).catch(() => '')}.`;
+    return name.includes('.svc.') && name.includes(`.${host.replace(/\.$/, '')}.`) ? answer : [];
+  }
+}
+
+function toBlockList(networks: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const [address = '', bits] of networks.map((each) => each.split('/')))
+    list.addSubnet(address, Number(bits), familyOf(address));
+  return list;
+}
+
+function familyOf(address: string): 'ipv4' | 'ipv6' {
+  return isIP(address) === 4 ? 'ipv4' : 'ipv6';
+}

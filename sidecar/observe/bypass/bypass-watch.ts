@@ -1,0 +1,181 @@
+// Detects calls that bypass the sidecar of a pod. It runs on a timer, so no call waits for it.
+
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { isLoopback } from '../../../runtime/loopback.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { PodTraffic } from '../../../wire/pod-traffic.ts';
+import type { Metrics } from '../../call/metrics.ts';
+import { AddressMatcher, SYSTEM_NAMES } from './address-matcher.ts';
+import type { PodRoutes } from './destinations.ts';
+import { formatEndpoint, type TcpEndpoint } from './endpoint.ts';
+import type { OwnConnections } from './own-connections.ts';
+import { readSocketTable, type TcpSocket } from './socket-table.ts';
+import type { Callers, TrafficRecord } from './traffic-record.ts';
+
+export type BypassWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPort'> & {
+  readonly routes: PodRoutes;
+  readonly record: TrafficRecord;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Pick<Metrics, 'pastSidecar' | 'podSocketsVisible'>;
+  callers(): Callers;
+  /** Called after each scan. */
+  report(traffic: PodTraffic): void;
+};
+
+/** The shortest and longest pause between two scans. A closed connection is listed for 60 s. */
+const SHORTEST_PAUSE_MS = 10_000;
+const LONGEST_PAUSE_MS = 45_000;
+
+/** Within these bounds, the pause is this many times as long as reading the table took. */
+const PAUSE_FACTOR = 100;
+
+/** Nothing is read before `start` or `scan`. */
+export class BypassWatch {
+  readonly #options: BypassWatchOptions;
+  readonly #foreign: ForeignConnections;
+  readonly #matcher: AddressMatcher;
+  #isVisible = true;
+  #hasWarned = false;
+  #readMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(options: BypassWatchOptions) {
+    const { routes, clock, metrics, record } = options;
+    const remotePorts = new Set(routes.destinations.map(({ port }) => port));
+    this.#options = options;
+    this.#foreign = new ForeignConnections({ ...options, remotePorts, proxyPorts: routes.proxyPorts });
+    this.#matcher = new AddressMatcher(routes.destinations, SYSTEM_NAMES, clock);
+    metrics.podSocketsVisible.observe((set) => set({}, this.#isVisible ? 1 : 0));
+    metrics.pastSidecar.observe((set) => {
+      for (const { upstream, certainty } of record.sightings) set({ upstream, certainty }, 1);
+    });
+  }
+
+  /** Scans now, and from then on until it is closed. */
+  start(): void {
+    void this.scan().then(() => {
+      if (this.#isClosed) return;
+      const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(SHORTEST_PAUSE_MS, PAUSE_FACTOR * this.#readMs));
+      // With jitter, because an agent on a timer of the same period would otherwise never be seen.
+      this.#timer = setTimeout(() => this.start(), pauseMs * (0.8 + 0.4 * Math.random())).unref();
+    });
+  }
+
+  /** Scans the connections of the pod once. Never rejects. */
+  async scan(): Promise<void> {
+    const { record, callers, report } = this.#options;
+    const seen = await this.#matcher.judge(await this.#findForeign());
+    if (this.#isClosed) return;
+    record.take(seen, callers());
+    report(record.traffic);
+  }
+
+  /** Stops scanning and saves the record. Never rejects. */
+  close(): Promise<void> {
+    const { record, callers } = this.#options;
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    record.take([], callers());
+    return record.close();
+  }
+
+  async #findForeign(): Promise<readonly TcpEndpoint[]> {
+    const { clock, log } = this.#options;
+    const startMs = clock.nowMs();
+    try {
+      const remotes = await this.#foreign.find();
+      this.#isVisible = true;
+      this.#readMs = clock.nowMs() - startMs;
+      return remotes;
+    } catch (error) {
+      if (!this.#hasWarned && !this.#isClosed)
+        log.warn('the connections of the pod cannot be seen: calls past the sidecar are not noticed', {
+          error,
+        });
+      this.#hasWarned = true;
+      this.#isVisible = false;
+      return [];
+    }
+  }
+}
+
+type ForeignOptions = {
+  /** Where the tables of sockets are: /proc/net. */
+  readonly folder: string;
+  readonly own: OwnConnections;
+  /** A port that this process listens on. */
+  readonly ownPort: number;
+  /** Connections to other ports are of no interest. */
+  readonly remotePorts: ReadonlySet<number>;
+  /** The ports of the proxies and gateways in the pod that the sidecar is configured to use. */
+  readonly proxyPorts: readonly number[];
+};
+
+/** The outbound ports of the proxies of Istio (also in ambient mode) and Linkerd. */
+const MESH_PORTS = [15_001, 4_140];
+
+/** Finds such connections, and leaves out doubtful ones. `find` rejects if the pod's sockets cannot be read. */
+export class ForeignConnections {
+  readonly #options: ForeignOptions;
+  /**
+   * The user ids of proxies. They are never removed, because a proxy's closed connections stay listed after it exits.
+   */
+  readonly #proxies = new Set<number>();
+  #isFirst = true;
+
+  constructor(options: ForeignOptions) {
+    this.#options = options;
+  }
+
+  /** The distinct remote endpoints of the connections that are open or were closed within the last minute. */
+  async find(): Promise<readonly TcpEndpoint[]> {
+    const { folder, own, ownPort, remotePorts } = this.#options;
+    const sockets = await readSocketTable(
+      folder,
+      (state, localPort, remotePort) =>
+        state === 'listening' ||
+        remotePorts.has(remotePort) ||
+        (state === 'open' && (own.isOpenFrom(localPort) || own.isOpenFrom(remotePort))),
+    );
+    // The uid is taken from the table, because in a sandbox it may differ from the process's own.
+    const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
+    if (ownUid === undefined)
+      throw new Problem('UNSUPPORTED', `${folder}/tcp lacks the sidecar's own sockets`);
+    // An earlier sidecar in this pod may have left these closed connections.
+    if (this.#isFirst) for (const { state, local } of sockets) if (state === 'closed') own.adopt(local.port);
+    this.#isFirst = false;
+    this.#findProxies(sockets, ownUid);
+    const foreign = sockets.filter(
+      (each) => remotePorts.has(each.remote.port) && this.#isForeign(each, ownUid),
+    );
+    own.sweep(sockets);
+    return [...new Map(foreign.map(({ remote }) => [formatEndpoint(remote), remote])).values()];
+  }
+
+  #isForeign(socket: TcpSocket, ownUid: number): boolean {
+    const { own } = this.#options;
+    if (socket.state === 'closed') return this.#proxies.size === 0 && !own.mayOwn(socket);
+    return !this.#proxies.has(socket.uid) && !(socket.uid === ownUid && own.mayOwn(socket));
+  }
+
+  /** A proxy is recognised by its port, or by holding the other end of one of the sidecar's outbound connections. */
+  #findProxies(sockets: readonly TcpSocket[], ownUid: number): void {
+    const { own, proxyPorts } = this.#options;
+    const open = sockets.filter(({ state }) => state === 'open');
+    const leaving = open.filter(
+      (each) => each.uid === ownUid && own.isOpenFrom(each.local.port) && leaves(each),
+    );
+    const ownEnds = new Set(leaving.map(({ local }) => formatEndpoint(local)));
+    for (const { remote, uid } of open) if (ownEnds.has(formatEndpoint(remote))) this.#proxies.add(uid);
+    const ports = new Set([...MESH_PORTS, ...proxyPorts]);
+    for (const { state, local, uid } of sockets)
+      if (state === 'listening' && ports.has(local.port)) this.#proxies.add(uid);
+  }
+}
+
+function leaves({ local, remote }: TcpSocket): boolean {
+  return !isLoopback(remote.address) && remote.address !== local.address;
+}

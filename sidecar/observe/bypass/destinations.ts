@@ -1,0 +1,77 @@
+// The destinations that a pod should reach only through its sidecar, and what a direct connection to each proves.
+
+import { isIP } from 'node:net';
+import { providerOf, standardProviders } from '../../../common/agent-env/base-urls.ts';
+import { isLoopback } from '../../../runtime/loopback.ts';
+import type { Provider } from '../../protocol/providers.ts';
+import type { UpstreamProxy } from '../../upstream/proxy-dispatcher.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { endpointOf } from './endpoint.ts';
+
+export type Destination = {
+  /** The name of the upstream, or of its provider. */
+  readonly upstream: string;
+  /** A name, or a plain address. */
+  readonly host: string;
+  readonly port: number;
+  /** Whether it is the only site at that address and port. `if-service`: only if its name is a cluster Service's. */
+  readonly isAlone: boolean | 'if-service';
+  /** The networks, in CIDR notation, that only its provider uses. */
+  readonly networks: readonly string[];
+};
+
+export type PodRoutes = {
+  readonly destinations: readonly Destination[];
+  /** The ports of proxies and gateways inside the pod. They open connections on behalf of the sidecar. */
+  readonly proxyPorts: readonly number[];
+};
+
+type Configured = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
+
+/** Behind these ports a CDN or an ingress tells sites apart by their names. */
+const WEB_PORTS: ReadonlySet<number> = new Set([80, 443, 8_080, 8_443]);
+
+/** The upstreams of a sidecar, plus each provider's default address even if another one is configured. */
+export function toPodRoutes(
+  upstreams: readonly Configured[],
+  providers: readonly Provider[],
+  proxy: UpstreamProxy | undefined,
+): PodRoutes {
+  const proxies = [proxy?.httpProxy, proxy?.httpsProxy]
+    .flatMap((text = '') => URL.parse(text.includes('://') ? text : `http://${text}`) ?? [])
+    .map(endpointOf);
+  const configured = upstreams.map((upstream) => ({ upstream, ...endpointOf(new URL(upstream.origin)) }));
+  const gateways = configured.filter(({ upstream }) =>
+    providers.some((each) => each === upstream.service && each.url?.origin !== upstream.origin),
+  );
+  const usual = standardProviders(providers).flatMap(({ name, url, ownNetworks = [] }): Destination[] => {
+    if (url === undefined) return [];
+    const { address, port } = endpointOf(url);
+    return [{ upstream: name, host: address, port, isAlone: false, networks: ownNetworks }];
+  });
+  // A server in the pod is also called by its own probes, and a proxy leads to any site.
+  const outside = configured
+    .filter(({ address }) => !isLoopback(address))
+    .filter(({ address, port }) => !proxies.some((each) => each.address === address && each.port === port))
+    .filter(({ upstream }) => !providers.some(({ url }) => url?.origin === upstream.origin))
+    .map(({ upstream, address, port }) => ({
+      upstream: providerOf(providers, upstream.name)?.name ?? upstream.name,
+      host: address,
+      port,
+      isAlone: isAloneAt(upstream, address, port),
+      networks: [],
+    }));
+  return {
+    destinations: [...outside, ...usual],
+    proxyPorts: [...proxies, ...gateways]
+      .filter(({ address }) => isLoopback(address))
+      .map(({ port }) => port),
+  };
+}
+
+function isAloneAt({ paths }: Configured, host: string, port: number): Destination['isAlone'] {
+  // Other paths of that server may be anything.
+  if (paths.root !== '') return false;
+  if (isIP(host) !== 0 || !WEB_PORTS.has(port)) return true;
+  return /^[^.]+(?:\.[^.]+(?:\.svc(?:\..*)?)?)?$/.test(host) ? 'if-service' : false;
+}

@@ -1,0 +1,69 @@
+// Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
+// belong to any program.
+
+import { CLIENTS } from '../../../common/agent-env/clients.ts';
+import { CLOSE_GRACE_MS, type ProcessContext } from '../../../runtime/lifecycle.ts';
+import type { HostProgram } from '../../call/host-program.ts';
+import type { Metrics } from '../../call/metrics.ts';
+import type { ControlPlane } from '../../control/control-plane.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { findProxy } from '../../upstream/upstream-table.ts';
+import type { BypassWatchOptions } from './bypass-watch.ts';
+import { toPodRoutes } from './destinations.ts';
+import { OwnConnections } from './own-connections.ts';
+
+/** What is known once the sidecar listens. */
+type Listening = Pick<BypassWatchOptions, 'ownPort'> & {
+  /** Has any call come to this process? */
+  readonly hasCalled: () => boolean;
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly control: ControlPlane | undefined;
+};
+
+export type OpenedBypassWatch = {
+  /** Takes the `User-Agent` of a request. */
+  readonly clientSeen: (userAgent: string | undefined) => void;
+  start(listening: Listening): Promise<void>;
+};
+
+const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
+  userAgent && alsoConnectsTo ? { userAgent, alsoConnectsTo } : [],
+);
+
+/** Call it before the process opens any connection. Undefined outside a pod. */
+export function openBypassWatch(
+  settings: Pick<SidecarSettings, 'podState' | 'containers'>,
+  { providers, log }: Pick<HostProgram, 'providers' | 'log'>,
+  { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
+): OpenedBypassWatch | undefined {
+  const { podState } = settings;
+  if (podState === undefined) return undefined;
+  const own = new OwnConnections(clock);
+  lifecycle.onStop('own connections', () => own.close(), 0);
+  const excused = new Set<string>();
+  const clientSeen = (said = ''): void => {
+    for (const { userAgent, alsoConnectsTo } of CONNECTING)
+      if (userAgent.test(said)) excused.add(alsoConnectsTo);
+  };
+  const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
+    // These modules take memory, and only a pod needs them.
+    const { BypassWatch } = await import('./bypass-watch.ts');
+    const { TrafficRecord } = await import('./traffic-record.ts');
+    const watch = new BypassWatch({
+      ownPort,
+      folder: '/proc/net',
+      own,
+      clock,
+      log,
+      metrics,
+      routes: toPodRoutes([...upstreams.values()], providers, findProxy(settings)),
+      record: await TrafficRecord.open(podState, clock, log),
+      callers: () => ({ hasCalled: hasCalled(), excused: [...excused] }),
+      report: (traffic) => control?.traffic.report(traffic),
+    });
+    lifecycle.onStop('past watch', () => watch.close(), CLOSE_GRACE_MS);
+    watch.start();
+  };
+  return { clientSeen, start };
+}

@@ -1,0 +1,126 @@
+// Tracks the connections that this process opens, because the kernel forgets a connection's owner once it is closed.
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { Socket } from 'node:net';
+import type { Clock } from '../../../runtime/clock.ts';
+import { formatEndpoint, toPlainAddress } from './endpoint.ts';
+import type { TcpSocket } from './socket-table.ts';
+
+/** Node announces every client socket on this channel, whichever library opens it. */
+const CHANNEL = 'net.client.socket';
+
+/** How long the kernel may list a closed connection: FIN_WAIT2 and TIME_WAIT take a minute each. */
+const LINGER_MS = 180_000;
+
+/** Keys that are held, or were a short while ago. */
+class Claims<Key> {
+  readonly #clock: Clock;
+  readonly #held = new Map<Key, number>();
+  readonly #untilMs = new Map<Key, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  hold(key: Key): void {
+    this.#held.set(key, (this.#held.get(key) ?? 0) + 1);
+  }
+
+  release(key: Key): void {
+    const count = (this.#held.get(key) ?? 0) - 1;
+    if (count > 0) this.#held.set(key, count);
+    else this.#held.delete(key);
+  }
+
+  linger(key: Key): void {
+    this.#untilMs.set(key, this.#clock.nowMs() + LINGER_MS);
+  }
+
+  isHeld(key: Key): boolean {
+    return this.#held.has(key);
+  }
+
+  has(key: Key): boolean {
+    return this.#held.has(key) || this.#untilMs.has(key);
+  }
+
+  sweep(): void {
+    const nowMs = this.#clock.nowMs();
+    for (const [key, untilMs] of this.#untilMs) if (untilMs < nowMs) this.#untilMs.delete(key);
+  }
+}
+
+/** Tracks this process's connections from its construction until `close`. */
+export class OwnConnections {
+  /** By local port only, because a network plugin may replace a Service's address with that of a pod. */
+  readonly #ports: Claims<number>;
+  /** The remote endpoints of attempts whose local port is unknown. The kernel may still have connected them. */
+  readonly #attempts: Claims<string>;
+  // The cast follows Node's documentation of the channel.
+  readonly #listener = (message: unknown): void => this.#track((message as { socket: Socket }).socket);
+
+  constructor(clock: Clock) {
+    this.#ports = new Claims(clock);
+    this.#attempts = new Claims(clock);
+    subscribe(CHANNEL, this.#listener);
+  }
+
+  /** Whether this process now has a connection from that port. */
+  isOpenFrom(port: number): boolean {
+    return this.#ports.isHeld(port);
+  }
+
+  /** Whether this socket could belong to this process. */
+  mayOwn({ local, remote }: TcpSocket): boolean {
+    return this.#ports.has(local.port) || this.#attempts.has(formatEndpoint(remote));
+  }
+
+  /** Counts closed connections from this port as our own for another LINGER_MS. */
+  adopt(port: number): void {
+    this.#ports.linger(port);
+  }
+
+  /** Forgets the connections that the kernel has dropped. `listed`: the sockets that it lists now. */
+  sweep(listed: readonly TcpSocket[]): void {
+    // The kernel keeps a connection longer if its peer does not respond.
+    for (const { state, local } of listed)
+      if (state === 'closed' && this.#ports.has(local.port)) this.adopt(local.port);
+    this.#ports.sweep();
+    this.#attempts.sweep();
+  }
+
+  close(): void {
+    unsubscribe(CHANNEL, this.#listener);
+  }
+
+  #track(socket: Socket): void {
+    const attempts: string[] = [];
+    let port: number | undefined;
+    const giveUpAttempts = (): void => {
+      for (const remote of attempts.splice(0)) {
+        this.#attempts.release(remote);
+        this.#attempts.linger(remote);
+      }
+    };
+    socket.on('connectionAttempt', (address, remotePort) => {
+      const remote = formatEndpoint({ address: toPlainAddress(address), port: remotePort });
+      attempts.push(remote);
+      this.#attempts.hold(remote);
+    });
+    // Prepended, because another listener may destroy the socket, which then has no port.
+    socket.prependOnceListener('connect', () => {
+      port = socket.localPort;
+      if (port === undefined) return;
+      this.#ports.hold(port);
+      // Addresses are tried one after the other, so the last attempt is the one that connected.
+      this.#attempts.release(attempts.pop() ?? '');
+      giveUpAttempts();
+    });
+    socket.once('close', () => {
+      giveUpAttempts();
+      if (port === undefined) return;
+      this.#ports.release(port);
+      this.#ports.linger(port);
+    });
+  }
+}

@@ -1,0 +1,88 @@
+// The TCP sockets of a network namespace, as Linux lists them in /proc/net/tcp and tcp6.
+
+import { createReadStream } from 'node:fs';
+import { endianness } from 'node:os';
+import { join } from 'node:path';
+import { isMissing } from '../../../common/state-file/replace-file.ts';
+import { type TcpEndpoint, toPlainAddress } from './endpoint.ts';
+
+export type TcpSocket = {
+  /** `open`: a process holds it. `closed`: only the kernel does, as in TIME_WAIT, and `uid` is meaningless. */
+  readonly state: 'listening' | 'open' | 'closed';
+  readonly local: TcpEndpoint;
+  readonly remote: TcpEndpoint;
+  readonly uid: number;
+  /** As the links in /proc/PID/fd have it. */
+  readonly inode: string;
+};
+
+/** Whether a socket is wanted. Its addresses are decoded only then. */
+export type SocketFilter = (state: TcpSocket['state'], localPort: number, remotePort: number) => boolean;
+
+/** Number, local and remote address, state, queues, timer, retransmissions, uid, probes, inode. */
+const ROW = /^ *\d+: (\w+):(\w{4}) (\w+):(\w{4}) (\w\w) \S+ \S+ \S+ +(\d+) +\d+ +(\d+) /gm;
+
+const LISTEN = '0A';
+
+/** SYN_SENT, SYN_RECV and CLOSE. An attempt that a firewall drops is no connection. */
+const UNCONNECTED: ReadonlySet<string> = new Set(['02', '03', '07']);
+
+/** The most that is parsed between two turns of the event loop. */
+const PIECE_BYTES = 16 * 1_024;
+
+/** The wanted sockets from the tables in `folder`. Rejects with the system's error if they cannot be read. */
+export async function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
+  const ipv4 = await readFamily(join(folder, 'tcp'), isWanted);
+  const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: unknown) => {
+    // A kernel without IPv6.
+    if (isMissing(error)) return [];
+    throw error;
+  });
+  return [...ipv4, ...ipv6];
+}
+
+async function readFamily(path: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
+  const sockets: TcpSocket[] = [];
+  const addresses = new Map<string, string>();
+  const toEndpoint = (hex = '', port: number): TcpEndpoint => {
+    const address = addresses.get(hex) ?? decodeAddress(hex);
+    addresses.set(hex, address);
+    return { address, port };
+  };
+  for await (const lines of readWholeLines(path)) {
+    for (const [, local, localHex = '', remote, remoteHex = '', code = '', uid, inode = ''] of lines.matchAll(
+      ROW,
+    )) {
+      const state = toState(code, inode);
+      const [localPort, remotePort] = [Number.parseInt(localHex, 16), Number.parseInt(remoteHex, 16)];
+      if (state === undefined || !isWanted(state, localPort, remotePort)) continue;
+      const ends = { local: toEndpoint(local, localPort), remote: toEndpoint(remote, remotePort) };
+      sockets.push({ state, ...ends, uid: Number(uid), inode });
+    }
+  }
+  return sockets;
+}
+
+async function* readWholeLines(path: string): AsyncIterable<string> {
+  let rest = '';
+  for await (const piece of createReadStream(path, { encoding: 'latin1', highWaterMark: PIECE_BYTES })) {
+    const text = rest + piece;
+    const end = text.lastIndexOf('\n') + 1;
+    rest = text.slice(end);
+    yield text.slice(0, end);
+  }
+}
+
+function toState(code: string, inode: string): TcpSocket['state'] | undefined {
+  if (UNCONNECTED.has(code)) return undefined;
+  if (code === LISTEN) return 'listening';
+  return inode === '0' ? 'closed' : 'open';
+}
+
+/** The kernel prints words of 32 bits in the byte order of the machine. */
+function decodeAddress(hex: string): string {
+  const bytes = Buffer.from(hex, 'hex');
+  if (endianness() === 'LE') bytes.swap32();
+  if (bytes.length === 4) return bytes.join('.');
+  return toPlainAddress(bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:'));
+}

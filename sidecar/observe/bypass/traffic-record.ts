@@ -1,0 +1,150 @@
+// What a sidecar has seen of its pod's traffic. It is saved in the pod's state folder and persists across restarts.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod/mini';
+import { SavedFile } from '../../../common/state-file/saved-file.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../wire/pod-traffic.ts';
+import type { JudgedSighting } from './address-matcher.ts';
+
+const FILE = 'pod-traffic.json';
+
+/** In milliseconds since 1970. */
+const TIME = z.int().check(z.nonnegative());
+
+const SAVED_TRAFFIC = z.object({
+  format: z.literal(1),
+  startedAtMs: TIME,
+  changedAtMs: TIME,
+  hasCalled: z.boolean(),
+  excused: z.array(z.string()),
+  sightings: z.array(
+    z.object({
+      upstream: z.string(),
+      address: z.string(),
+      certainty: z.enum(['sure', 'hint']),
+      isAtProvider: z.boolean(),
+      seenAtMs: TIME,
+    }),
+  ),
+});
+
+type SavedTraffic = z.infer<typeof SAVED_TRAFFIC>;
+
+/** What is known about the clients that have called this process. */
+export type Callers = {
+  readonly hasCalled: boolean;
+  /** The providers to which one of these clients is known to connect for purposes other than model calls. */
+  readonly excused: readonly string[];
+};
+
+const WARNINGS = {
+  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment, or use the annotation flyball.dev/capture (docs/past-sidecar.md)',
+  hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/past-sidecar.md)',
+};
+
+/** The sightings of one pod. It logs when a sighting begins and when it expires. */
+export class TrafficRecord {
+  readonly #file: SavedFile;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  #saved: SavedTraffic;
+
+  /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
+  static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
+    const file = new SavedFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
+    const atMs = clock.wallMs();
+    const saved = await readFile(file.path, 'utf8')
+      .then((text) => SAVED_TRAFFIC.parse(JSON.parse(text)))
+      .catch(
+        (): SavedTraffic => ({
+          format: 1,
+          startedAtMs: atMs,
+          changedAtMs: atMs,
+          hasCalled: false,
+          excused: [],
+          sightings: [],
+        }),
+      );
+    return new TrafficRecord(file, saved, clock, log);
+  }
+
+  private constructor(file: SavedFile, saved: SavedTraffic, clock: Clock, log: Log) {
+    this.#file = file;
+    this.#saved = saved;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** One for each upstream and certainty, the oldest first. */
+  get sightings(): readonly JudgedSighting[] {
+    return this.#saved.sightings;
+  }
+
+  /** The summary for the control plane. */
+  get traffic(): PodTraffic {
+    return toTraffic(this.#saved);
+  }
+
+  /** Adds the current sightings, and forgets those last seen PAST_MEMORY_MS ago. */
+  take(seen: readonly JudgedSighting[], callers: Callers): void {
+    const before = this.#saved;
+    const wallMs = this.#clock.wallMs();
+    const excused = [...new Set([...before.excused, ...callers.excused])];
+    // Earlier sightings are excused too, because a client may connect there before its first call identifies it.
+    const sightings = new Map(excuse(before.sightings, excused).map((each) => [keyOf(each), each]));
+    for (const each of excuse(seen, excused)) {
+      const known = sightings.get(keyOf(each));
+      if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
+      // The first address is kept, because each change causes a write to etcd and to the status of policies.
+      sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
+    }
+    for (const [key, each] of sightings) {
+      if (Math.abs(wallMs - each.seenAtMs) < PAST_MEMORY_MS) continue;
+      sightings.delete(key);
+      this.#log.info('no further connection past the sidecar was seen', toSighting(each));
+    }
+    const hasCalled = before.hasCalled || callers.hasCalled;
+    const after = { ...before, hasCalled, excused, sightings: [...sightings.values()] };
+    const isSame = JSON.stringify(toTraffic(after)) === JSON.stringify(toTraffic(before));
+    this.#saved = isSame ? after : { ...after, changedAtMs: Math.max(wallMs, before.changedAtMs + 1) };
+    if (!isSame || seen.length > 0) this.#file.keep(JSON.stringify(this.#saved));
+  }
+
+  /** Resolves once all is written. Never rejects. */
+  close(): Promise<void> {
+    this.#file.keep(JSON.stringify(this.#saved));
+    return this.#file.close();
+  }
+}
+
+function excuse<Seen extends JudgedSighting>(
+  seen: readonly Seen[],
+  providers: readonly string[],
+): readonly Seen[] {
+  return seen.map((each) =>
+    each.isAtProvider && providers.includes(each.upstream) ? { ...each, certainty: 'hint' } : each,
+  );
+}
+
+function toTraffic({ startedAtMs, changedAtMs, hasCalled, sightings }: SavedTraffic): PodTraffic {
+  const [past, mayGoPast] = ['sure', 'hint'].map((wanted) =>
+    sightings.find(({ certainty }) => certainty === wanted),
+  );
+  return {
+    changedAtMs,
+    ...(past && { past: toSighting(past) }),
+    ...(mayGoPast && { mayGoPast: toSighting(mayGoPast) }),
+    ...(!hasCalled && { unusedSinceMs: startedAtMs }),
+  };
+}
+
+function toSighting({ upstream, address }: Sighting): Sighting {
+  return { upstream, address };
+}
+
+function keyOf({ certainty, upstream }: JudgedSighting): string {
+  return `${certainty} ${upstream}`;
+}

@@ -1,0 +1,57 @@
+// Sets up the notices of a sidecar. If there is a control plane, it sends them instead.
+
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { observeBudgetUse } from '../../../common/notices/notice-metrics.ts';
+import { NoticeSender } from '../../../common/notices/notice-sender.ts';
+import { hasReceivers } from '../../../common/notices/notice-settings.ts';
+import { SentInMemory } from '../../../common/notices/sent-notices.ts';
+import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { HostProgram } from '../../call/host-program.ts';
+import type { Metrics } from '../../call/metrics.ts';
+import type { ControlPlane } from '../../control/control-plane.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import type { BudgetFolder } from '../../state/persistent-usage.ts';
+import type { StopSources } from '../../steps/stops/stop-sources.ts';
+import { SentFiles } from './sent-files.ts';
+
+type Context = {
+  readonly clock: Clock;
+  readonly lifecycle: Lifecycle;
+  readonly metrics: Metrics;
+  readonly governor: Governor;
+  readonly stops: StopSources;
+  readonly control: ControlPlane | undefined;
+};
+
+/** Returns the function that takes runaway reports. Undefined if notices have no receiver. */
+export function openNotices(
+  settings: SidecarSettings,
+  { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
+  { clock, lifecycle, metrics, governor, stops, control }: Context,
+): ((report: RunawayReport) => void) | undefined {
+  observeBudgetUse(metrics, governor.views, ({ shared }) => control === undefined || !shared);
+  if (control !== undefined) return (report) => control.reportRunaway(report);
+  if (!hasReceivers(settings)) return undefined;
+  const place = settings.state ?? budgets?.path;
+  const folder = recordFolder ?? place;
+  const sender = new NoticeSender(settings, {
+    clock,
+    log,
+    metrics,
+    limits: governor.views,
+    source: hostname(),
+    // Unsaved budgets start from zero in each process, so each process gets its own id.
+    keeper: place === undefined ? randomUUID() : resolve(place),
+    sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
+    elsewhere: () => new Set(),
+    stops: () => stops.acts,
+    toCommand: (words) => `flyball ${words}`,
+  });
+  sender.start(lifecycle);
+  return (report) => sender.runaway(workload.tenant, report);
+}

@@ -1,0 +1,49 @@
+// Which requests are traced.
+
+import { ROOT_CONTEXT, type SpanContext, TraceFlags } from '@opentelemetry/api';
+import { SamplingDecision, TraceIdRatioBasedSampler } from '@opentelemetry/sdk-trace';
+import { ratio } from '../../../runtime/otlp/otlp-settings.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { oneOf } from '../../../runtime/setting-parsers.ts';
+import { readSettings, type SettingRow } from '../../../runtime/settings.ts';
+
+/** `parent` is undefined for a trace that begins here. */
+export type Sampler = (traceId: string, parent: SpanContext | undefined) => boolean;
+
+const PARENT_BASED = 'parentbased_';
+const ROOTS = ['always_on', 'always_off', 'traceidratio'];
+
+const NAME = {
+  env: 'OTEL_TRACES_SAMPLER',
+  parser: oneOf([...ROOTS, ...ROOTS.map((root) => PARENT_BASED + root)]),
+  default: 'parentbased_always_on',
+  doc: 'The sampler.',
+};
+const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'Its ratio.' };
+
+/**
+ * A parent-based sampler with this ratio, or without one the sampler of the standard variables. Throws a Problem
+ * (INVALID) if that sampler is not supported.
+ */
+export function chooseSampler(givenRatio: number | undefined, env: NodeJS.ProcessEnv): Sampler {
+  if (givenRatio !== undefined) return createSampler(givenRatio, true);
+  const name = readVariable(NAME, env);
+  const share = name.endsWith('traceidratio') ? readVariable(RATIO, env) : Number(name.endsWith('always_on'));
+  return createSampler(share, name.startsWith(PARENT_BASED));
+}
+
+function readVariable<T>(row: SettingRow<T> & { readonly default: string }, env: NodeJS.ProcessEnv): T {
+  const source = { flag: new Map(), env: { get: (name: string) => env[name]?.trim().toLowerCase() } };
+  const read = readSettings({ value: row }, source);
+  if (read.kind === 'invalid')
+    throw new Problem('INVALID', `${read.problems.join('; ')}. Or give --trace-ratio`);
+  return read.settings.value;
+}
+
+function createSampler(share: number, followsParent: boolean): Sampler {
+  const byRatio = new TraceIdRatioBasedSampler(share);
+  return (traceId, parent) =>
+    followsParent && parent !== undefined
+      ? (parent.traceFlags & TraceFlags.SAMPLED) !== 0
+      : byRatio.shouldSample(ROOT_CONTEXT, traceId).decision === SamplingDecision.RECORD_AND_SAMPLED;
+}

@@ -1,0 +1,105 @@
+// Collects data for the usage history and the page: hourly sums of calls, and each agent's latest denials and holds.
+
+import type { Call } from '../../../core/call/call.ts';
+import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { HourSums } from '../../../core/history/hour-sums.ts';
+import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
+import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
+import type { Binding } from '../../call/host-program.ts';
+import type { OpenCount } from '../../call/open-calls.ts';
+import { LastMinute, type MinuteUse } from './last-minute.ts';
+
+type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
+
+const MAX_DECISIONS = 50;
+
+/** Hourly sums and recent decisions of one sidecar. The agent roster bounds the number of agents. */
+export class CallHistory {
+  readonly sums = new HourSums();
+  readonly #namespace: string;
+  readonly #agents = new Map<string, Agent>();
+
+  constructor(namespace: string) {
+    this.#namespace = namespace;
+  }
+
+  decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
+    const { call, denial, waited } = decided;
+    const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
+    if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
+    if (denial !== undefined) amounts.denied += 1;
+    else if (call.isFromModel) amounts.askedTools += 1;
+    else {
+      amounts.calls += 1;
+      amounts.held += waited.heldMs > 0 ? 1 : 0;
+      agent.lastAllowedMs = wallMs;
+    }
+    if (denial === undefined && waited.heldMs === 0) return;
+    if (agent.decisions.push(toLimited(decided, wallMs, binding)) > MAX_DECISIONS) agent.decisions.shift();
+  }
+
+  settled(settled: SettledCall, wallMs: number): void {
+    const { call, usage, spendMicros = 0 } = settled;
+    if (usage === undefined && spendMicros === 0) return;
+    const amounts = this.#amountsOf(call, wallMs);
+    amounts.spendMicros += spendMicros;
+    amounts.guessedMicros += guessedMicrosOf(settled);
+    if (usage === undefined) return;
+    const inputTokens = wholeInputTokens(usage);
+    amounts.inputTokens += inputTokens;
+    amounts.outputTokens += usage.outputTokens;
+    this.#agentOf(call.agent).minute.add(wallMs, 0, inputTokens + usage.outputTokens);
+  }
+
+  /** Undefined for an agent that has made no call. */
+  lastMinute(agent: string, wallMs: number): MinuteUse | undefined {
+    return this.#agents.get(agent)?.minute.at(wallMs);
+  }
+
+  /** The activity of each agent that has made a call or has one open. */
+  activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[] {
+    return [...new Set([...this.#agents.keys(), ...openByAgent.keys()])].map((agent) => {
+      const { lastAllowedMs = 0, decisions = [] } = this.#agents.get(agent) ?? {};
+      const { open = 0, held = 0 } = openByAgent.get(agent) ?? {};
+      return {
+        namespace: this.#namespace,
+        agent,
+        lastAllowedMs,
+        openCalls: open,
+        heldCalls: held,
+        decisions: decisions.toReversed(),
+      };
+    });
+  }
+
+  #amountsOf({ tenant: namespace, agent, user, session, tool, model, upstream }: Call, wallMs: number) {
+    return this.sums.at({ namespace, agent, user, session, tool, model, upstream }, wallMs);
+  }
+
+  #agentOf(name: string): Agent {
+    const known = this.#agents.get(name);
+    if (known !== undefined) return known;
+    const agent = { lastAllowedMs: 0, decisions: [], minute: new LastMinute() };
+    this.#agents.set(name, agent);
+    return agent;
+  }
+}
+
+function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefined): LimitedDecision {
+  const { id, call, denial, waited } = decided;
+  return {
+    id,
+    atMs,
+    outcome: denial === undefined ? 'hold' : 'deny',
+    user: call.user,
+    session: call.session,
+    subject: call.kind === 'LLM' ? call.model : call.tool,
+    reason: denial?.reason,
+    waitMs: denial?.waitMs ?? waited.heldMs,
+    policy: binding === undefined ? '' : policyLabel(binding.policy),
+    limit: binding?.limit ?? '',
+    violation: denial?.violations[0],
+    detail: denial?.detail ?? '',
+  };
+}

@@ -1,0 +1,392 @@
+// Records what happens to calls in the decision log, the metrics and the usage totals. No call waits for this: the
+// events of one turn of the event loop are recorded at the end of that turn.
+
+import type { Call } from '../../../core/call/call.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import type { Chain } from '../../../core/chain/chain.ts';
+import { rememberLast } from '../../../core/common/remember-last.ts';
+import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
+import { toViolation } from '../../../core/decide/deny.ts';
+import { type Denial, policyLabel, type Reason, type Violation } from '../../../core/denial/denial.ts';
+import { modelName } from '../../../core/estimate/model-family.ts';
+import { policyOf } from '../../../core/policy/plan.ts';
+import type { Priorities } from '../../../core/policy/priority.ts';
+import type { Standing, Warning } from '../../../core/view/standing.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { OTHER } from '../../../runtime/metric-definition.ts';
+import type { CounterSeries } from '../../../runtime/telemetry.ts';
+import {
+  type AbandonedCall,
+  type CallObserver,
+  type CallOutcome,
+  type DecidedCall,
+  guessedMicrosOf,
+  type SettledCall,
+} from '../../call/call-observer.ts';
+import type { Binding, LimitedCall } from '../../call/host-program.ts';
+import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../../call/metrics.ts';
+import type { Waited } from '../../call/waited.ts';
+import type { EstimateError } from '../../protocol/meter/meter.ts';
+import type { CallHistory } from './call-history.ts';
+import type { DecisionLogger } from './decision-log.ts';
+import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
+import type { UsageTotals } from './usage-totals.ts';
+
+/** The destinations that the recorder writes to, and the state that it reads. */
+export type RecorderContext = {
+  readonly decisionLogger: DecisionLogger;
+  readonly metrics: Metrics;
+  readonly totals: UsageTotals;
+  readonly history: Pick<CallHistory, 'decided' | 'settled'>;
+  readonly clock: Clock;
+  /** The limits of a chain that have newly reached a band of their `warnAt`. */
+  warnings(chain: Chain): readonly Warning[];
+  /** Called for each such warning. Must not throw, and must not read the records. */
+  warned(warning: Warning): void;
+  /** Called for each limited call. Must not throw. */
+  limited(call: LimitedCall): void;
+  /** Called for each allowed call. Must not throw. */
+  allowed?: ((call: Call) => void) | undefined;
+  /** The priorities of this process's agents. */
+  priorities(): Priorities;
+  /** The limit of the chain with the least room. */
+  tightest(chain: Chain): { readonly at: number; readonly standing: Standing } | undefined;
+};
+
+const NO_USAGE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
+
+const SETTLE_OUTCOME_OF: Readonly<Record<CallOutcome, SettleOutcome>> = {
+  complete: 'ok',
+  'client-abort': 'aborted',
+  shutdown: 'aborted',
+  'upstream-broken': 'failed',
+  'upstream-failed': 'failed',
+};
+
+const UPSTREAM_FAILURES = [
+  { reason: 'UPSTREAM_UNREACHABLE', label: 'unreachable' },
+  { reason: 'UPSTREAM_TIMEOUT', label: 'timeout' },
+  { reason: 'UPSTREAM_BROKEN', label: 'broken' },
+] as const satisfies readonly { readonly reason: Reason; readonly label: string }[];
+
+/** A call observer that records every decision and settlement. */
+export class CallRecorder implements CallObserver {
+  readonly #records: RecorderContext;
+  readonly #counters: ModelCounters;
+  readonly #hosts = new HostLabels();
+  #pending: (() => void)[] = [];
+
+  constructor(records: RecorderContext) {
+    this.#records = records;
+    this.#counters = new ModelCounters(records.metrics);
+  }
+
+  decided(decided: DecidedCall): void {
+    const records = this.#records;
+    const { charged } = decided;
+    const wallMs = records.clock.wallMs();
+    // Read now, because the buckets may change before the decision is recorded.
+    const tightest = charged && toTightest(records, charged);
+    this.#later(() => recordDecision(records, decided, { wallMs, tightest }));
+  }
+
+  abandoned(abandoned: AbandonedCall): void {
+    const wallMs = this.#records.clock.wallMs();
+    this.#later(() => recordAbandoned(this.#records, abandoned, wallMs));
+  }
+
+  settled(settled: SettledCall): void {
+    const records = this.#records;
+    const wallMs = records.clock.wallMs();
+    // Read now: the buckets have just been charged with the call's actual usage.
+    const warnings = records.warnings(settled.chain);
+    this.#later(() => {
+      recordSettlement(records, this.#counters, {
+        settled,
+        wallMs,
+        upstream: this.#hosts.labelOf(settled.call),
+      });
+      for (const warning of warnings) recordWarning(records, warning);
+    });
+  }
+
+  /** Records all pending events now. */
+  flush(): void {
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const record of pending) record();
+  }
+
+  #later(record: () => void): void {
+    if (this.#pending.length === 0) setImmediate(() => this.flush());
+    this.#pending.push(record);
+  }
+}
+
+/** The time of a decision, and the limit with the least room at that time. */
+type DecisionMoment = { readonly wallMs: number; readonly tightest: Violation | undefined };
+
+function recordDecision(
+  records: RecorderContext,
+  decided: DecidedCall,
+  { wallMs, tightest }: DecisionMoment,
+): void {
+  const { call, waited } = decided;
+  const denial = decided.denial ?? decided.shadow;
+  const outcome = outcomeOf(decided, denial !== undefined);
+  const binding = bindingOf(denial, waited, tightest);
+  countDecision(records.metrics, decided, { denial, outcome, binding });
+  records.totals.decided(call, decided.denial?.class, waited.heldMs);
+  records.history.decided(decided, wallMs, binding);
+  if (decided.denial === undefined) records.allowed?.(call);
+  if (denial !== undefined) {
+    const { id, shadow } = decided;
+    records.totals.denied(call, { reason: denial.reason, id }, shadow !== undefined);
+  }
+  records.decisionLogger.decide({
+    id: decided.id,
+    wallMs,
+    revision: decided.revision,
+    outcome,
+    call,
+    denial,
+    tightest: decided.denial === undefined ? tightest : undefined,
+    waited,
+    outputCap: decided.outputCap,
+    modelChange: decided.modelChange,
+    priorities: outcome === 'allow' ? undefined : records.priorities(),
+  });
+  const { id, modelChange } = decided;
+  if (outcome === 'allow' && modelChange === undefined) return;
+  const { waitMs = 0, reason } = decided.denial ?? {};
+  const { agent, tool } = call;
+  records.limited({
+    id,
+    wallMs,
+    agent,
+    tool,
+    outcome,
+    reason,
+    binding,
+    waitMs,
+    heldMs: waited.heldMs,
+    modelChange,
+  });
+}
+
+function recordAbandoned(records: RecorderContext, abandoned: AbandonedCall, wallMs: number): void {
+  const { metrics, decisionLogger } = records;
+  const { id, call, revision, waited } = abandoned;
+  metrics.decisions.at({ policy: 'none', limit: 'none', outcome: 'aborted', class: 'none' }).add(1);
+  metrics.holdTime.at({ outcome: 'aborted' }).record(waited.heldMs / 1_000);
+  decisionLogger.decide({
+    id,
+    wallMs,
+    revision,
+    outcome: 'aborted',
+    call,
+    denial: undefined,
+    tightest: undefined,
+    waited,
+  });
+}
+
+/** The result of a decision, as the metrics and the decision log name it. */
+type DecisionResult = {
+  /** The denial, whether it was enforced or not. */
+  readonly denial: Denial | undefined;
+  readonly outcome: DecisionOutcome;
+  readonly binding: Binding | undefined;
+};
+
+/** The limit or policy that decided a call. Undefined if none applies. */
+export function bindingOf(
+  denial: Denial | undefined,
+  { heldBy, heldFor }: Waited,
+  tightest: Violation | undefined,
+): Binding | undefined {
+  if (denial === undefined && heldFor !== undefined) return { policy: heldFor.policy };
+  if (denial === undefined) return heldBy ? { policy: policyOf(heldBy), limit: heldBy.limit } : tightest;
+  return denial.violations[0] ?? (denial.policy && { policy: denial.policy });
+}
+
+function countDecision(
+  metrics: Metrics,
+  decided: DecidedCall,
+  { denial, outcome, binding }: DecisionResult,
+): void {
+  metrics.decisions
+    .at({
+      policy: binding === undefined ? 'none' : policyLabel(binding.policy),
+      limit: binding?.limit ?? 'none',
+      outcome,
+      class: denial?.class ?? 'none',
+    })
+    .add(1);
+  const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.denial?.reason);
+  if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
+  const isAllowed = decided.denial === undefined;
+  if (isAllowed && !decided.call.isFromModel)
+    metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);
+  if (isAllowed && decided.modelChange !== undefined) countModelChange(metrics, decided.modelChange);
+  const { heldMs } = decided.waited;
+  if (heldMs > 0) {
+    metrics.holdTime.at({ outcome: isAllowed ? 'admitted' : 'refused' }).record(heldMs / 1_000);
+  }
+}
+
+function countModelChange(metrics: Metrics, { policy, limit, from, to, isShadow }: ModelChange): void {
+  metrics.modelChanges.at({ policy, limit, from, to, mode: isShadow ? 'Shadow' : 'Enforce' }).add(1);
+}
+
+function recordWarning(records: RecorderContext, warning: Warning): void {
+  const { rule } = warning.standing;
+  const policy = policyLabel(policyOf(rule));
+  records.metrics.warnings.at({ policy, limit: rule.limit, band: String(warning.band) }).add(1);
+  records.warned(warning);
+}
+
+/** The outcome of a decision. `hasDenial`: there is a denial, enforced or not. */
+export function outcomeOf(decided: DecidedCall, hasDenial: boolean): DecisionOutcome {
+  if (decided.denial !== undefined) return 'deny';
+  if (hasDenial) return 'shadow';
+  return decided.waited.heldMs > 0 ? 'hold' : 'allow';
+}
+
+/** The limit of an allowed call that now has the least room. */
+export function toTightest(
+  records: Pick<RecorderContext, 'tightest'>,
+  charged: NonNullable<DecidedCall['charged']>,
+): Violation | undefined {
+  const tightest = records.tightest(charged.chain);
+  if (tightest === undefined) return undefined;
+  const { at, standing } = tightest;
+  return toViolation(standing.rule, standing.remaining, charged.cost[charged.chain.chargeAt[at] ?? 0] ?? 0);
+}
+
+function recordSettlement(
+  records: RecorderContext,
+  counters: ModelCounters,
+  {
+    settled,
+    wallMs,
+    upstream,
+  }: { readonly settled: SettledCall; readonly wallMs: number; readonly upstream: string },
+): void {
+  const { metrics, decisionLogger, totals } = records;
+  const { call, usage, spendMicros } = settled;
+  const guessedMicros = guessedMicrosOf(settled);
+  const outcome = SETTLE_OUTCOME_OF[settled.outcome];
+  if (!call.isFromModel && !settled.isAddition)
+    metrics.calls.at({ upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) }).add(1);
+  const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
+  if (failure !== undefined) metrics.upstreamFailures.at({ upstream, reason: failure.label }).add(1);
+  if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
+  if (usage !== undefined) counters.add(call, usage, spendMicros, guessedMicros);
+  if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
+  totals.settled(call, usage, spendMicros, settled.estimated);
+  if (guessedMicros > 0) totals.guessed(call, guessedMicros);
+  records.history.settled(settled, wallMs);
+  decisionLogger.settle({
+    id: settled.id,
+    wallMs,
+    outcome,
+    status: settled.status,
+    reason: settled.failure,
+    usage: usage ?? NO_USAGE,
+    costMicros: spendMicros ?? 0,
+    estimated: settled.estimated,
+    isPriceGuessed: guessedMicros > 0,
+    cut: settled.isCut,
+    durationMs: settled.durationMs,
+    origin: settled.status === 0 || settled.outcome === 'upstream-failed' ? 'flyball' : 'upstream',
+  });
+}
+
+function recordEstimate(metrics: Metrics, { text, input, output }: EstimateError): void {
+  metrics.estimateError.at({ direction: 'input', text }).record(input);
+  if (output !== undefined) metrics.estimateError.at({ direction: 'output', text }).record(output);
+}
+
+const MAX_HOSTS = 100;
+const HOST = /[.:]/;
+
+/**
+ * Bounds the hosts in the metric label `upstream`. An agent that browses the web would otherwise use up the series of
+ * a metric, and leave none for its providers.
+ */
+class HostLabels {
+  readonly #named = new Set<string>();
+
+  /** The upstream of the call, or OTHER for a host after the first MAX_HOSTS. */
+  labelOf({ kind, upstream }: Call): string {
+    if (kind === 'LLM' || !HOST.test(upstream)) return upstream;
+    if (this.#named.size < MAX_HOSTS) this.#named.add(upstream);
+    return this.#named.has(upstream) ? upstream : OTHER;
+  }
+}
+
+/** Callers choose model names, so the cache is bounded. */
+const MAX_REMEMBERED = 1_000;
+
+type ModelSeries = {
+  readonly input: CounterSeries;
+  readonly cacheRead: CounterSeries;
+  readonly cacheWrite: CounterSeries;
+  readonly output: CounterSeries;
+  /** Created at the first priced call, so a model without a price has no such series. */
+  spend: CounterSeries | undefined;
+  guessed: CounterSeries | undefined;
+};
+
+/** Counts tokens and dollars of settled calls. */
+class ModelCounters {
+  readonly #metrics: Metrics;
+  readonly #known = new Map<string, ModelSeries>();
+
+  constructor(metrics: Metrics) {
+    this.#metrics = metrics;
+  }
+
+  /** Adds what a call used. `spendMicros` is undefined if the model has no price. */
+  add(call: Call, usage: Usage, spendMicros: number | undefined, guessedMicros: number): void {
+    const series = this.#seriesOf(call);
+    series.input.add(usage.inputTokens);
+    series.cacheRead.add(usage.cacheReadTokens);
+    series.cacheWrite.add(usage.cacheWriteTokens);
+    series.output.add(usage.outputTokens);
+    if (spendMicros === undefined) return;
+    series.spend ??= this.#metrics.spend.at(labelsOf(call));
+    series.spend.add(spendMicros);
+    if (guessedMicros === 0) return;
+    series.guessed ??= this.#metrics.guessedSpend.at(labelsOf(call));
+    series.guessed.add(guessedMicros);
+  }
+
+  #seriesOf(call: Call): ModelSeries {
+    const key = toKey(call.agent, call.upstream, call.model);
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    if (this.#known.size >= MAX_REMEMBERED) this.#known.clear();
+    const labels = labelsOf(call);
+    const { tokens } = this.#metrics;
+    const series: ModelSeries = {
+      input: tokens.at({ ...labels, direction: 'input' }),
+      cacheRead: tokens.at({ ...labels, direction: 'cache_read' }),
+      cacheWrite: tokens.at({ ...labels, direction: 'cache_write' }),
+      output: tokens.at({ ...labels, direction: 'output' }),
+      spend: undefined,
+      guessed: undefined,
+    };
+    this.#known.set(key, series);
+    return series;
+  }
+}
+
+const toKey = rememberLast(
+  (agent: string, upstream: string, model: string) => `${agent}\n${upstream}\n${model}`,
+);
+
+function labelsOf(call: Call): { readonly agent: string; readonly upstream: string; readonly model: string } {
+  return { agent: call.agent, upstream: call.upstream, model: modelName(call.model) };
+}

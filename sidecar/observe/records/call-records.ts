@@ -1,0 +1,210 @@
+// Sets up the decision log, the usage totals and the usage history behind one call recorder.
+
+import { resolve } from 'node:path';
+import { STANDARD_OUTPUT } from '../../../common/agent-env/call-settings.ts';
+import type { HourSums } from '../../../core/history/hour-sums.ts';
+import type { HistoryReader } from '../../../core/history/usage-history.ts';
+import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { HISTORY_FILE, openHistory } from '../../../history/sqlite-history.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import { createReopeningWriter } from '../../../runtime/reopening-writer.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { OnEvent } from '../../call/host-program.ts';
+import type { Metrics } from '../../call/metrics.ts';
+import type { OpenCount } from '../../call/open-calls.ts';
+import { CallHistory } from './call-history.ts';
+import { CallRecorder, type RecorderContext } from './call-recorder.ts';
+import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
+import type { MinuteUse } from './last-minute.ts';
+import { type UsageRow, UsageTotals } from './usage-totals.ts';
+
+const REMEMBERED_DECISIONS = 10_000;
+const DECISION_LOG_FLUSH_MS = 200;
+
+/** The recorder, and read access to its records. Reads include events that were still pending. */
+export type CallRecords = {
+  readonly recorder: CallRecorder;
+  usage(): readonly UsageRow[];
+  lastMinute(agent: string): MinuteUse | undefined;
+  decision(id: string): LogEntry | undefined;
+  /** See `Sidecar`. */
+  reopenLog(): void;
+  /** Hourly sums that are not stored yet. Under a control plane, the usage reporter takes them. */
+  readonly sums: HourSums;
+  /** The usage history, including every call so far. Undefined if a control plane stores it. */
+  readonly history: HistoryReader | undefined;
+  /** The activity of each agent that has made a call. */
+  activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[];
+};
+
+/** The dependencies of `openCallRecords`. */
+export type CallRecordsContext = {
+  /** The path of the decision log. Undefined: decisions are kept only in memory. */
+  readonly decisionLog: string | undefined;
+  /** Undefined if a control plane stores the history. */
+  readonly historyStorage: HistoryStorage | undefined;
+  /** By default new ones. */
+  readonly totals?: UsageTotals | undefined;
+  readonly namespace: string;
+  readonly clock: Clock;
+  readonly governor: Governor;
+  readonly metrics: Metrics;
+  readonly lifecycle: Lifecycle;
+  /** The time allowed for flushing at shutdown. */
+  readonly closeGraceMs: number;
+  readonly allowed: RecorderContext['allowed'];
+  readonly onEvent: OnEvent;
+};
+
+/** Where the history is stored. Without a folder it is in memory and ends with the process. */
+type HistoryStorage = { readonly folder: string | undefined };
+
+type Context = {
+  readonly lifecycle: Lifecycle;
+  readonly closeGraceMs: number;
+  failed(sentence: string): void;
+};
+
+/** The interval between saves, and so the most that a crash loses. */
+const SAVE_MS = 2_000;
+
+/** An in-memory history needs a thread. That starts only at the first read, or when this many rows are waiting. */
+const WAITING_ROWS = 1_000;
+
+/** Opens the records. The lifecycle flushes and closes them. */
+export function openCallRecords(context: CallRecordsContext): CallRecords {
+  const { clock, governor, metrics, lifecycle, onEvent } = context;
+  const failed = (sentence: string): void => onEvent({ kind: 'saving-changed', sentence, level: 'warn' });
+  const { decisionLogger, reopenLog } = openDecisionLogger(context, failed);
+  const totals = context.totals ?? new UsageTotals();
+  const calls = new CallHistory(context.namespace);
+  const { historyStorage } = context;
+  const history =
+    historyStorage &&
+    startHistorySaver(calls.sums, historyStorage, { ...context, failed }, () => recorder.flush());
+  const recorder: CallRecorder = new CallRecorder({
+    decisionLogger,
+    metrics,
+    totals,
+    history: calls,
+    clock,
+    priorities: () => governor.active.policies.priorities,
+    tightest: (chain) => governor.views.tightest(chain),
+    warnings: (chain) => governor.views.warnings(chain),
+    warned: (warning) => onEvent({ kind: 'limit-warning', warning }),
+    allowed: context.allowed,
+    limited: (call) => onEvent({ kind: 'call-limited', call }),
+  });
+  lifecycle.onStop('call recorder', () => recorder.flush(), 0);
+  return {
+    recorder,
+    history,
+    reopenLog,
+    sums: calls.sums,
+    activity: (openByAgent) => {
+      recorder.flush();
+      return calls.activity(openByAgent);
+    },
+    usage: () => {
+      recorder.flush();
+      return totals.rows();
+    },
+    lastMinute: (agent) => {
+      recorder.flush();
+      return calls.lastMinute(agent, clock.wallMs());
+    },
+    decision: (id) => {
+      recorder.flush();
+      return decisionLogger.find(id);
+    },
+  };
+}
+
+function openDecisionLogger(
+  { decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
+  failed: (sentence: string) => void,
+): { readonly decisionLogger: DecisionLogger; reopenLog(): void } {
+  // A container's user may lack permission to open its standard output by path, so the descriptor is used.
+  const writer =
+    decisionLog === undefined
+      ? undefined
+      : createReopeningWriter({
+          to: decisionLog === STANDARD_OUTPUT ? 1 : decisionLog,
+          bufferBytes: 0,
+          flushMs: DECISION_LOG_FLUSH_MS,
+          onFailure: ({ code }) =>
+            failed(
+              `the decision log ${decisionLog} cannot be written: ${code === 'ENOSPC' ? 'its disk is full; make room' : code} (lines may be lost; limits still hold)`,
+            ),
+        });
+  const decisionLogger = createDecisionLogger({
+    write: writer && ((lines) => writer.write(lines)),
+    capacity: REMEMBERED_DECISIONS,
+    flushMs: DECISION_LOG_FLUSH_MS,
+    onDropped: (lines) => metrics.logLinesDropped.at({}).add(lines),
+  });
+  lifecycle.onStop(
+    'decision log',
+    async () => {
+      decisionLogger.close();
+      await writer?.close(closeGraceMs);
+    },
+    closeGraceMs,
+  );
+  const reopenLog = (): void => {
+    try {
+      writer?.reopen();
+    } catch (error) {
+      failed(`the decision log stays in its old file: ${toProblem(error).message}`);
+    }
+  };
+  return { decisionLogger, reopenLog };
+}
+
+// Saves the hourly sums of a standalone sidecar to its usage history. No call waits for a save or fails because of one.
+
+/**
+ * Saves `sums` periodically and before each read. `record` adds pending events to `sums`. If a save fails, the sums are
+ * kept and retried.
+ */
+function startHistorySaver(
+  sums: HourSums,
+  { folder }: HistoryStorage,
+  { lifecycle, closeGraceMs, failed }: Context,
+  record: () => void,
+): HistoryReader {
+  const history = openHistory(folder === undefined ? undefined : resolve(folder, HISTORY_FILE));
+  let isFailing = false;
+  const add = async (): Promise<void> => {
+    record();
+    const taken = sums.take();
+    try {
+      await history.add(taken);
+      isFailing = false;
+    } catch (error) {
+      for (const sum of taken) sums.add(sum);
+      if (!isFailing) failed(`${toProblem(error).message} (usage is not saved; limits still hold)`);
+      isFailing = true;
+    }
+  };
+  let saving = Promise.resolve();
+  const save = (): Promise<void> => {
+    saving = saving.then(add);
+    return saving;
+  };
+  const timer = setInterval(() => {
+    if (sums.size > (folder === undefined ? WAITING_ROWS : 0)) void save();
+  }, SAVE_MS).unref();
+  const close = async (): Promise<void> => {
+    clearInterval(timer);
+    if (folder !== undefined) await save();
+    await history.close();
+  };
+  lifecycle.onStop('usage history', close, closeGraceMs);
+  return {
+    query: (query) => save().then(() => history.query(query)),
+    revisions: (spans) => save().then(() => history.revisions(spans)),
+  };
+}

@@ -1,0 +1,258 @@
+// The decision log: one line when a call is decided and one when it is settled. The latest decisions stay in memory for
+// `explain`. A decision's id determines its slot, so no index is needed. Lines are written in batches.
+
+import { toSequence } from '../../call/decision-id.ts';
+import { LogFormat } from './log-format.ts';
+import {
+  type DecisionLine,
+  type DecisionRecord,
+  parseLogLine,
+  type SettleLine,
+  type SettlementRecord,
+} from './log-line.ts';
+
+export type DecisionLoggerOptions = {
+  /** Writes one or more whole lines, and returns false if it dropped them. Undefined: lines stay only in memory. */
+  readonly write: ((lines: string) => boolean) | undefined;
+  /** How many decisions `find` can look back, at 768 bytes each. With longer lines it finds fewer. */
+  readonly capacity: number;
+  /** Longest time in milliseconds before a line is handed to `write`. */
+  readonly flushMs: number;
+  /** Called with the number of lines that `write` dropped. */
+  readonly onDropped: (lines: number) => void;
+};
+
+/** A decision and, once the call is over, its settlement. */
+export type LogEntry = { readonly decision: DecisionLine; readonly settle: SettleLine | undefined };
+
+export interface DecisionLogger {
+  /** Appends the line of a decision. Call it exactly once per decision. */
+  decide(decision: DecisionRecord): void;
+  /** Appends the line of a settlement, after the decision of the same id. */
+  settle(settlement: SettlementRecord): void;
+  /** One of the last decisions by its id; undefined for older and unknown ones. */
+  find(id: string): LogEntry | undefined;
+  /** Hands everything to `write` now. */
+  flush(): void;
+  /** Flushes. Later lines are passed to `write` at once. */
+  close(): void;
+}
+
+/** Bytes kept per decision. A decision with one limit takes about 550. */
+const BYTES_PER_DECISION = 768;
+
+export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLogger {
+  const ring = new LineRing(options.capacity * BYTES_PER_DECISION);
+  const decisions = new LineIndex(options.capacity);
+  const settlements = new SettlementTable(options.capacity);
+  const format = new LogFormat();
+  const { write } = options;
+  const batch = write && new Batch({ ...options, write });
+  return {
+    decide(decision) {
+      const line = format.decision(decision);
+      ring.put(line, toSequence(decision.id), decisions);
+      batch?.append(line);
+    },
+    settle(settlement) {
+      settlements.put(toSequence(settlement.id), settlement);
+      batch?.append(format.settlement(settlement));
+    },
+    find(id) {
+      const sequence = toSequence(id);
+      const decision = parseLogLine(ring.get(sequence, decisions));
+      // The slot may belong to a decision of another process with the same count.
+      if (decision?.event !== 'decision' || decision.id !== id) return undefined;
+      const settlement = settlements.get(sequence);
+      const settle = settlement && parseLogLine(format.settlement({ ...settlement, id }));
+      return { decision, settle: settle?.event === 'settle' ? settle : undefined };
+    },
+    flush: () => batch?.flush(),
+    close: () => batch?.close(),
+  };
+}
+
+/** A write costs about 10 us whatever its size, so lines are batched. */
+const BATCH_LENGTH = 32 * 1_024;
+
+type BatchOptions = DecisionLoggerOptions & { readonly write: NonNullable<DecisionLoggerOptions['write']> };
+
+class Batch {
+  readonly #options: BatchOptions;
+  #text = '';
+  #lines = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  constructor(options: BatchOptions) {
+    this.#options = options;
+  }
+
+  append(line: string): void {
+    this.#text += line;
+    this.#lines += 1;
+    if (this.#closed || this.#text.length >= BATCH_LENGTH) this.flush();
+    else this.#timer ??= setTimeout(() => this.flush(), this.#options.flushMs).unref();
+  }
+
+  flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#lines === 0) return;
+    const lines = this.#lines;
+    const text = this.#text;
+    this.#text = '';
+    this.#lines = 0;
+    if (!this.#options.write(text)) this.#options.onDropped(lines);
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.flush();
+  }
+}
+
+/** Longest UTF-8 form of one UTF-16 unit. */
+const MAX_UNIT_BYTES = 3;
+
+// A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
+// per call, and never touches memory that it does not need.
+
+/** The position of each sequence number's line in the ring. The slot is the sequence modulo the capacity. */
+export class LineIndex {
+  readonly sequences: Float64Array;
+  /** Position in the ring, counted in bytes ever put. */
+  readonly starts: Float64Array;
+  readonly lengths: Uint32Array;
+
+  constructor(capacity: number) {
+    this.sequences = new Float64Array(capacity).fill(-1);
+    this.starts = new Float64Array(capacity);
+    this.lengths = new Uint32Array(capacity);
+  }
+}
+
+/** Stores lines by sequence number. Each kind of line has its own index. */
+export class LineRing {
+  readonly #block: Buffer;
+  /** Bytes ever put, gaps included. A position modulo the block's size is its offset in the block. */
+  #head = 0;
+
+  constructor(sizeBytes: number) {
+    this.#block = Buffer.allocUnsafeSlow(sizeBytes);
+  }
+
+  /**
+   * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
+   * first. The line is dropped if its slot has a newer one, or if it may not fit in the block.
+   */
+  put(line: string, sequence: number, index: LineIndex): void {
+    const slot = sequence % index.sequences.length;
+    const size = this.#block.length;
+    const roomBytes = line.length * MAX_UNIT_BYTES;
+    if ((index.sequences[slot] ?? 0) > sequence || roomBytes > size) return;
+    const offset = this.#head % size;
+    // A line never wraps around, so the rest of the block is skipped.
+    if (offset + roomBytes > size) this.#head += size - offset;
+    const start = this.#head;
+    const length = this.#block.write(line, start % size);
+    this.#head += length;
+    index.sequences[slot] = sequence;
+    index.starts[slot] = start;
+    index.lengths[slot] = length;
+  }
+
+  /** The line of that sequence; '' if it was never stored or has been evicted. */
+  get(sequence: number, index: LineIndex): string {
+    const slot = sequence % index.sequences.length;
+    const start = index.starts[slot] ?? 0;
+    if (index.sequences[slot] !== sequence || this.#head - start > this.#block.length) return '';
+    const offset = start % this.#block.length;
+    return this.#block.toString('utf8', offset, offset + (index.lengths[slot] ?? 0));
+  }
+}
+
+const SEQUENCE = 0;
+const WALL_MS = 1;
+const STATUS = 2;
+const INPUT_TOKENS = 3;
+const CACHE_READ_TOKENS = 4;
+const CACHE_WRITE_TOKENS = 5;
+const OUTPUT_TOKENS = 6;
+const COST_MICROS = 7;
+const DURATION_MS = 8;
+const ENDING = 9;
+const COLUMNS = 10;
+
+/** The non-numeric fields of a settlement. There are few distinct combinations. */
+type SettlementKind = Pick<
+  SettlementRecord,
+  'outcome' | 'reason' | 'estimated' | 'isPriceGuessed' | 'cut' | 'origin'
+>;
+
+// Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
+
+/** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
+class SettlementTable {
+  /** Sequences are stored plus 1, so that 0 marks an empty row. */
+  readonly #rows: Float64Array;
+  readonly #capacity: number;
+  readonly #endings: SettlementKind[] = [];
+
+  constructor(capacity: number) {
+    this.#rows = new Float64Array(capacity * COLUMNS);
+    this.#capacity = capacity;
+  }
+
+  /** Stores a settlement, unless its row already has a newer one. */
+  put(sequence: number, settlement: SettlementRecord): void {
+    const rows = this.#rows;
+    const at = (sequence % this.#capacity) * COLUMNS;
+    if ((rows[at + SEQUENCE] ?? 0) > sequence + 1) return;
+    rows[at + SEQUENCE] = sequence + 1;
+    rows[at + WALL_MS] = settlement.wallMs;
+    rows[at + STATUS] = settlement.status;
+    rows[at + INPUT_TOKENS] = settlement.usage.inputTokens;
+    rows[at + CACHE_READ_TOKENS] = settlement.usage.cacheReadTokens;
+    rows[at + CACHE_WRITE_TOKENS] = settlement.usage.cacheWriteTokens;
+    rows[at + OUTPUT_TOKENS] = settlement.usage.outputTokens;
+    rows[at + COST_MICROS] = settlement.costMicros;
+    rows[at + DURATION_MS] = settlement.durationMs;
+    rows[at + ENDING] = this.#indexOf(settlement);
+  }
+
+  /** The fields that the settlement's line shows. Undefined if it was never stored or has been evicted. */
+  get(sequence: number): Omit<SettlementRecord, 'id'> | undefined {
+    const cell = (column: number): number => this.#rows[(sequence % this.#capacity) * COLUMNS + column] ?? 0;
+    const ending = this.#endings[cell(ENDING)];
+    if (ending === undefined || cell(SEQUENCE) !== sequence + 1) return undefined;
+    return {
+      ...ending,
+      wallMs: cell(WALL_MS),
+      status: cell(STATUS),
+      usage: {
+        inputTokens: cell(INPUT_TOKENS),
+        cacheReadTokens: cell(CACHE_READ_TOKENS),
+        cacheWriteTokens: cell(CACHE_WRITE_TOKENS),
+        outputTokens: cell(OUTPUT_TOKENS),
+      },
+      costMicros: cell(COST_MICROS),
+      durationMs: cell(DURATION_MS),
+    };
+  }
+
+  #indexOf({ outcome, reason, estimated, isPriceGuessed, cut, origin }: SettlementKind): number {
+    const known = this.#endings.findIndex(
+      (other) =>
+        other.outcome === outcome &&
+        other.reason === reason &&
+        other.estimated === estimated &&
+        other.isPriceGuessed === isPriceGuessed &&
+        other.cut === cut &&
+        other.origin === origin,
+    );
+    return known >= 0
+      ? known
+      : this.#endings.push({ outcome, reason, estimated, isPriceGuessed, cut, origin }) - 1;
+  }
+}

@@ -1,0 +1,142 @@
+// Turns a decision log, as rotation, shells and JSON tools leave it, into blocks of UTF-8 with one record on each line.
+
+import { createReadStream } from 'node:fs';
+import { pipeline, type Transform } from 'node:stream';
+import { createGunzip, createZstdDecompress } from 'node:zlib';
+import { Problem } from '../../../runtime/problem.ts';
+import { encodingOf } from '../../../runtime/text-file.ts';
+
+type Blocks = AsyncIterable<Buffer>;
+
+const BLOCK_BYTES = 256 * 1_024;
+/** Enough to recognise each format. */
+const HEAD_BYTES = 64;
+
+const CR = 0x0d;
+const LF = 0x0a;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
+
+/** By their first bytes in hex, because rotated parts have any names. */
+const COMPRESSIONS: readonly { name: string; magic: string; open?: () => Transform }[] = [
+  { name: 'gzip', magic: '1f8b', open: () => createGunzip({ chunkSize: BLOCK_BYTES }) },
+  { name: 'zstd', magic: '28b52ffd', open: () => createZstdDecompress({ chunkSize: BLOCK_BYTES }) },
+  { name: 'bzip2', magic: '425a68' },
+  { name: 'xz', magic: 'fd377a585a' },
+  { name: 'lz4', magic: '04224d18' },
+  { name: 'zip', magic: '504b0304' },
+];
+
+/** How the output of `jq .` and `jq --slurp` begins. */
+const REFORMATTED = /^\s*(?:\[\s*\{|\{[ \t]*[\r\n])/;
+
+/**
+ * Yields the log at `path`, or standard input for `-`. Blocks end anywhere. Throws a Problem: NOT_FOUND for an
+ * unreadable file, INVALID for one that cannot be decompressed.
+ */
+export async function* readLogBlocks(path: string): AsyncGenerator<Buffer> {
+  const unpacked = byHead(readBytes(path), (head, blocks) => decompress(path, head, blocks));
+  const decoded = byHead(unpacked, toUtf8);
+  const lines = byHead(decoded, (head, blocks) => (REFORMATTED.test(`${head}`) ? toLines(blocks) : blocks));
+  for await (const block of lines) {
+    for (let at = block.indexOf(CR); at !== -1; at = block.indexOf(CR, at)) block[at] = LF;
+    yield block;
+  }
+}
+
+async function* readBytes(path: string): AsyncGenerator<Buffer> {
+  try {
+    // A stream without an encoding yields Buffers, which its type does not say.
+    yield* (path === '-' ? process.stdin : createReadStream(path, { highWaterMark: BLOCK_BYTES })) as Blocks;
+  } catch (error) {
+    throw new Problem(
+      'NOT_FOUND',
+      `cannot read the decision log ${path}: check the path and its permissions`,
+      error,
+    );
+  }
+}
+
+/** Lets `convert` see the first bytes before it converts all blocks. A pipe cannot be read twice. */
+async function* byHead(
+  source: AsyncGenerator<Buffer>,
+  convert: (head: Buffer, blocks: Blocks) => Blocks,
+): AsyncGenerator<Buffer> {
+  let head = Buffer.alloc(0);
+  async function* all(): Blocks {
+    yield head;
+    yield* source;
+  }
+  try {
+    while (head.length < HEAD_BYTES) {
+      const next = await source.next();
+      if (next.done === true) break;
+      head = Buffer.concat([head, next.value]);
+    }
+    yield* convert(head.subarray(0, HEAD_BYTES), all());
+  } finally {
+    await source.return(undefined);
+  }
+}
+
+async function* decompress(path: string, head: Buffer, blocks: Blocks): Blocks {
+  const compression = COMPRESSIONS.find(({ magic }) => head.toString('hex').startsWith(magic));
+  if (compression === undefined) return yield* blocks;
+  const { name, open } = compression;
+  const subject = `the decision log ${path} is compressed with ${name}`;
+  if (open === undefined) throw new Problem('INVALID', `${subject}: unpack it, or use gzip or zstd`);
+  try {
+    // An error of either stream ends the iteration.
+    yield* pipeline(blocks, open(), () => undefined);
+  } catch (error) {
+    if (error instanceof Problem) throw error;
+    throw new Problem('INVALID', `${subject}, and damaged or cut off: copy it again, or leave it out`, error);
+  }
+}
+
+async function* toUtf8(head: Buffer, blocks: Blocks): Blocks {
+  const encoding = encodingOf(head);
+  if (encoding === 'utf-8') return yield* blocks;
+  const decoder = new TextDecoder(encoding);
+  for await (const block of blocks) yield Buffer.from(decoder.decode(block, { stream: true }));
+}
+
+async function* toLines(blocks: Blocks): Blocks {
+  const lines = new ObjectLines();
+  for await (const block of blocks) yield lines.convert(block);
+}
+
+/** Writes each outermost JSON object on a line of its own, and drops what is between them. */
+class ObjectLines {
+  #depth = 0;
+  #isInText = false;
+  #isEscaped = false;
+
+  convert(block: Buffer): Buffer {
+    const lines = Buffer.allocUnsafe(2 * block.length);
+    let length = 0;
+    for (const byte of block) {
+      if (this.#depth === 0 && byte !== OPEN_BRACE) continue;
+      if (this.#isInText) this.#readText(byte);
+      else this.#readSyntax(byte);
+      if (byte !== LF && byte !== CR) lines[length++] = byte;
+      if (this.#depth === 0) lines[length++] = LF;
+    }
+    return lines.subarray(0, length);
+  }
+
+  #readSyntax(byte: number): void {
+    if (byte === QUOTE) this.#isInText = true;
+    else if (byte === OPEN_BRACE) this.#depth += 1;
+    else if (byte === CLOSE_BRACE) this.#depth -= 1;
+  }
+
+  #readText(byte: number): void {
+    // No JSON text has a line break: this record was cut off, and must not take the next ones with it.
+    if (byte === LF) this.#depth = 0;
+    this.#isInText = byte !== LF && (this.#isEscaped || byte !== QUOTE);
+    this.#isEscaped = !this.#isEscaped && byte === BACKSLASH;
+  }
+}

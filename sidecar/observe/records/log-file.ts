@@ -1,0 +1,98 @@
+// Reads decision log files: one decision for `flyball explain ID --from FILE`, or all lines. A file may be huge, still
+// growing, and mixed with other output, which is skipped. Memory use stays at one block and one line.
+
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { isDecisionId } from '../../call/decision-id.ts';
+import type { LogEntry } from './decision-log.ts';
+import { readLogBlocks } from './log-blocks.ts';
+import { type DecisionLine, type LogLine, parseLogLine, type SettleLine, toLogLine } from './log-line.ts';
+
+/** No decision log line is longer than this. Longer lines are skipped. */
+const MAX_LINE_BYTES = 64 * 1_024;
+const LINE_BREAK = 0x0a;
+
+/**
+ * Finds the decision with that id and its settlement, if any. Undefined if the log has no such decision. `parts`: one
+ * file, or rotated parts in any order. Reads up to the settlement, or to the end. Throws a Problem: INVALID for a
+ * malformed id, and those of `readLogBlocks`.
+ */
+export async function readLogFile(
+  parts: string | readonly string[],
+  id: string,
+): Promise<LogEntry | undefined> {
+  if (!isDecisionId(id)) {
+    throw new Problem('INVALID', 'not a decision id: copy the 26 characters of the header flyball-decision');
+  }
+  let decision: DecisionLine | undefined;
+  let settle: SettleLine | undefined;
+  for await (const line of linesOfAll([parts].flat(), id)) {
+    const parsed = parseRecord(line);
+    if (parsed?.id !== id) continue;
+    if (parsed.event === 'decision') decision ??= parsed;
+    else settle ??= parsed;
+    if (decision !== undefined && settle !== undefined) break;
+  }
+  return decision === undefined ? undefined : { decision, settle };
+}
+
+async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerator<string> {
+  for (const path of paths) yield* linesWith(path, text);
+}
+
+/** How a decision log line begins, also if its event was changed. */
+const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"|"id"\s*:\s*"[0-9A-Z]{26}"\s*,\s*"ts"/;
+
+/**
+ * Yields every decision log line of a file, in order. `broken` is called for each line that begins like one but cannot
+ * be parsed. Throws the Problems of `readLogBlocks`.
+ */
+export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
+  for await (const line of linesWith(path, '"event')) {
+    const parsed = parseRecord(line);
+    if (parsed !== undefined) yield parsed;
+    else if (LINE_START.test(line)) broken?.();
+  }
+}
+
+/** A line as Flyball wrote it, or a field of the record that Docker or a log collector has put around it. */
+function parseRecord(line: string): LogLine | undefined {
+  const parsed = parseLogLine(line);
+  if (parsed !== undefined) return parsed;
+  return Object.values(mapOf(parseJsonText(line.slice(Math.max(0, line.indexOf('{'))))))
+    .map((field) => (typeof field === 'string' ? parseLogLine(field) : toLogLine(field)))
+    .find((inner) => inner !== undefined);
+}
+
+/** Yields the lines that contain `text`, without their line breaks. */
+async function* linesWith(path: string, text: string): AsyncGenerator<string> {
+  const needle = Buffer.from(text);
+  /** The unfinished line at the end of the previous block. Undefined while an overlong line is skipped. */
+  let rest: Buffer | undefined = Buffer.alloc(0);
+  for await (const block of readLogBlocks(path)) {
+    const data: Buffer = rest === undefined ? afterLineBreak(block) : Buffer.concat([rest, block]);
+    const lastBreak = data.lastIndexOf(LINE_BREAK);
+    yield* matches(data.subarray(0, lastBreak + 1), needle);
+    const unfinished: Buffer = data.subarray(lastBreak + 1);
+    const skips: boolean = unfinished.length > MAX_LINE_BYTES || (rest === undefined && data.length === 0);
+    rest = skips ? undefined : unfinished;
+  }
+  if (rest !== undefined) yield* matches(rest, needle);
+}
+
+function afterLineBreak(block: Buffer): Buffer {
+  const at = block.indexOf(LINE_BREAK);
+  return at === -1 ? block.subarray(block.length) : block.subarray(at + 1);
+}
+
+function* matches(lines: Buffer, needle: Buffer): Generator<string> {
+  let from = 0;
+  for (let at = lines.indexOf(needle); at !== -1; at = lines.indexOf(needle, from)) {
+    const start = lines.lastIndexOf(LINE_BREAK, at) + 1;
+    const lineBreak = lines.indexOf(LINE_BREAK, at);
+    const end = lineBreak === -1 ? lines.length : lineBreak;
+    if (end - start <= MAX_LINE_BYTES) yield lines.toString('utf8', start, end);
+    from = end;
+  }
+}

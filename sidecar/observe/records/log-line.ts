@@ -1,0 +1,296 @@
+// The types of decision log lines, and their parser. Every field of a line is listed here; none holds a prompt, a tool
+// argument, a key or a path. `log-format.ts` writes the lines.
+
+import type { Call, CallKind } from '../../../core/call/call.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import type { PeriodName } from '../../../core/common/calendar.ts';
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
+import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
+import type { Denial, DenyClass, Reason, Violation, WaitCauses } from '../../../core/denial/denial.ts';
+import { isPriority, type Priorities } from '../../../core/policy/priority.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { isDecisionId } from '../../call/decision-id.ts';
+import type { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../call/outcomes.ts';
+import type { Waited } from '../../call/waited.ts';
+
+export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
+
+/** What the proxy knows when a call is decided. */
+export type DecisionRecord = {
+  readonly id: string;
+  readonly wallMs: number;
+  /** Revision of the set of policies that decided. */
+  readonly revision: number;
+  readonly outcome: DecisionOutcome;
+  readonly call: Call;
+  /** The denial, enforced (deny) or not (shadow). Undefined for other outcomes. */
+  readonly denial: Denial | undefined;
+  /** For an allowed call: the limit with the least room, if any limit matched. */
+  readonly tightest: Violation | undefined;
+  readonly waited: Waited;
+  /** The cap on output tokens that a strict limit imposed. Undefined if the call kept its own cap. */
+  readonly outputCap?: number | undefined;
+  readonly modelChange?: ModelChange | undefined;
+  /** The priorities of its agent. Left out for a call that was allowed at once. */
+  readonly priorities?: Priorities | undefined;
+};
+
+export type SettleOutcome = (typeof SETTLE_OUTCOMES)[number];
+
+/** What the proxy knows when an allowed call has ended. */
+export type SettlementRecord = {
+  readonly id: string;
+  readonly wallMs: number;
+  readonly outcome: SettleOutcome;
+  /** Status that the caller got; 0 when none was sent. */
+  readonly status: number;
+  /** Why the upstream failed. Undefined if it did not. */
+  readonly reason: Reason | undefined;
+  /** What was charged; zeros for calls without tokens. */
+  readonly usage: Usage;
+  readonly costMicros: number;
+  /** True when the provider reported no usage and the estimate was charged. */
+  readonly estimated: boolean;
+  readonly isPriceGuessed?: boolean | undefined;
+  /** The response ended at the cap that a strict limit imposed. */
+  readonly cut?: boolean | undefined;
+  /** From the parsed request to the end of the response. */
+  readonly durationMs: number;
+  /** Who produced the response. */
+  readonly origin: 'upstream' | 'flyball';
+};
+
+/** A limit with its numbers, as a line holds it. Only the limits of a denial have causes. */
+export type LimitLine = WaitCauses & {
+  readonly revision: number;
+  /** '' for a ClusterRateLimitPolicy. */
+  readonly namespace: string;
+  readonly policy: string;
+  readonly limit: string;
+  readonly unit: string;
+  /** Names of the key parts, separated by commas; '' for one bucket for all. */
+  readonly per: string;
+  readonly quota: number;
+  readonly windowSeconds: number;
+  /** The calendar period of a budget; '' for other limits. */
+  readonly period: PeriodName | '';
+  readonly remaining: number;
+  readonly requested: number;
+  /** In a denial: the burst of a rate, if it differs from `quota`. */
+  readonly burst?: number;
+};
+
+export type DecisionLine = {
+  readonly event: 'decision';
+  readonly id: string;
+  readonly ts: number;
+  readonly revision: number;
+  readonly outcome: DecisionOutcome;
+  readonly class: DenyClass | '';
+  readonly reason: Reason | '';
+  /**
+   * The policy that forbids the tool or detected a runaway, as `namespace/name` or `/name`. '' if `limits` gives the
+   * cause.
+   */
+  readonly policy: string;
+  /** What that policy does not allow, and by which rule. Absent if `policy` is '', and in lines of earlier versions. */
+  readonly detail?: string;
+  readonly tenant: string;
+  readonly agent: string;
+  readonly user: string;
+  /** True if the user was verified, false if the name is client-supplied. */
+  readonly userVerified: boolean;
+  readonly session: string;
+  readonly pod: string;
+  readonly kind: CallKind;
+  readonly upstream: string;
+  readonly model: string;
+  readonly tool: string;
+  /** Present only if this is a tool call in a model's response, not a request. */
+  readonly fromModel?: true;
+  /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
+  readonly modelChange?: ModelChange;
+  /** Present if the call was not allowed at once and a priority is not Normal. */
+  readonly priorities?: Priorities;
+  readonly waitMs: number;
+  readonly heldMs: number;
+  /** How long the call waited for its reserve requests to the owners of shared limits. */
+  readonly askedMs: number;
+  /** The cap on output tokens that a strict limit imposed; 0 if the call kept its own cap. */
+  readonly outputCap: number;
+  /** For a denial: the violated limits, the binding one first, at most 8. For an allowed call: the tightest limit. */
+  readonly limits: readonly LimitLine[];
+  /** Present only if the dollars that the call requested come from a guessed price. */
+  readonly priceGuessed?: true;
+};
+
+export type SettleLine = {
+  readonly event: 'settle';
+  readonly id: string;
+  readonly ts: number;
+  readonly outcome: SettleOutcome;
+  readonly status: number;
+  readonly reason: Reason | '';
+  readonly inputTokens: number;
+  readonly cacheReadTokens: number;
+  readonly cacheWriteTokens: number;
+  readonly outputTokens: number;
+  readonly costMicros: number;
+  readonly estimated: boolean;
+  readonly cut: boolean;
+  readonly durationMs: number;
+  readonly origin: 'upstream' | 'flyball';
+  /** Present only if `costMicros` comes from a guessed price. */
+  readonly priceGuessed?: true;
+};
+
+export type LogLine = DecisionLine | SettleLine;
+
+/** The longest text that the parser keeps. Flyball writes no longer one. */
+const MAX_TEXT = 256;
+
+type FieldType = 'string' | 'number' | 'boolean';
+
+const CAUSE_FIELDS = ['burst', 'ahead', 'debt', 'reserved'] as const;
+
+const LIMIT_FIELDS: Readonly<Record<Exclude<keyof LimitLine, (typeof CAUSE_FIELDS)[number]>, FieldType>> = {
+  revision: 'number',
+  namespace: 'string',
+  policy: 'string',
+  limit: 'string',
+  unit: 'string',
+  per: 'string',
+  quota: 'number',
+  windowSeconds: 'number',
+  period: 'string',
+  remaining: 'number',
+  requested: 'number',
+};
+
+const DECISION_FIELDS: Readonly<
+  Record<
+    Exclude<
+      keyof DecisionLine,
+      'limits' | 'fromModel' | 'detail' | 'priorities' | 'modelChange' | 'priceGuessed'
+    >,
+    FieldType
+  >
+> = {
+  event: 'string',
+  id: 'string',
+  ts: 'number',
+  revision: 'number',
+  outcome: 'string',
+  class: 'string',
+  reason: 'string',
+  policy: 'string',
+  tenant: 'string',
+  agent: 'string',
+  user: 'string',
+  userVerified: 'boolean',
+  session: 'string',
+  pod: 'string',
+  kind: 'string',
+  upstream: 'string',
+  model: 'string',
+  tool: 'string',
+  waitMs: 'number',
+  heldMs: 'number',
+  askedMs: 'number',
+  outputCap: 'number',
+};
+
+const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>, FieldType>> = {
+  from: 'string',
+  to: 'string',
+  policy: 'string',
+  limit: 'string',
+  fromSpentPercent: 'number',
+  isShadow: 'boolean',
+};
+
+const SETTLE_FIELDS: Readonly<Record<Exclude<keyof SettleLine, 'priceGuessed'>, FieldType>> = {
+  event: 'string',
+  id: 'string',
+  ts: 'number',
+  outcome: 'string',
+  status: 'number',
+  reason: 'string',
+  inputTokens: 'number',
+  cacheReadTokens: 'number',
+  cacheWriteTokens: 'number',
+  outputTokens: 'number',
+  costMicros: 'number',
+  estimated: 'boolean',
+  cut: 'boolean',
+  durationMs: 'number',
+  origin: 'string',
+};
+
+/**
+ * Parses a line. It checks every field and makes every text printable, because files get edited, truncated and mixed
+ * with other output. Text before the first brace (a log collector's prefix) is skipped, and unknown fields are dropped.
+ * Returns undefined for anything but a complete decision log line. Never throws.
+ */
+export function parseLogLine(line: string): LogLine | undefined {
+  return toLogLine(parseJsonText(line.slice(Math.max(0, line.indexOf('{')))));
+}
+
+/** Like `parseLogLine`, for JSON that has been parsed. */
+export function toLogLine(raw: unknown): LogLine | undefined {
+  if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
+  // `pick` checks each field's type. Values of enumerations are accepted as the writing process wrote them.
+  const line =
+    raw.event === 'settle'
+      ? (pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined)
+      : toDecisionLine(raw);
+  return line !== undefined && raw.priceGuessed === true ? { ...line, priceGuessed: true } : line;
+}
+
+function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | undefined {
+  if (raw.event !== 'decision' || !Array.isArray(raw.limits)) return undefined;
+  // Lines of earlier versions lack these fields.
+  const decision = pick({ askedMs: 0, outputCap: 0, ...raw }, DECISION_FIELDS);
+  const limits = raw.limits.map(readLimit);
+  if (decision === undefined || limits.includes(undefined)) return undefined;
+  // The cast is safe for the same reason as for a settlement.
+  return {
+    ...decision,
+    ...(raw.fromModel === true && { fromModel: true }),
+    ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
+    ...readPriorities(raw.priorities),
+    ...readModelChange(raw.modelChange),
+    limits,
+  } as unknown as DecisionLine;
+}
+
+function readLimit(raw: unknown): object | undefined {
+  if (!isMap(raw)) return undefined;
+  const limit = pick(raw, LIMIT_FIELDS);
+  return limit && Object.assign(limit, ...CAUSE_FIELDS.map((name) => pick(raw, { [name]: 'number' })));
+}
+
+function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {
+  const { namespace, cluster } = isMap(raw) ? raw : {};
+  return isPriority(namespace) && isPriority(cluster) ? { priorities: { namespace, cluster } } : {};
+}
+
+function readModelChange(raw: unknown): { readonly modelChange?: object } {
+  if (!isMap(raw)) return {};
+  const change = pick(raw, CHANGE_FIELDS);
+  return change === undefined ? {} : { modelChange: { ...change, ...pick(raw, { spentPercent: 'number' }) } };
+}
+
+function pick(
+  raw: Readonly<Record<string, unknown>>,
+  fields: Readonly<Record<string, FieldType>>,
+): object | undefined {
+  const picked: Record<string, unknown> = {};
+  for (const [name, type] of Object.entries(fields)) {
+    const value = raw[name];
+    if (typeof value !== type || value === Number.POSITIVE_INFINITY) return undefined;
+    picked[name] = typeof value === 'string' ? toPrintable(value, MAX_TEXT) : value;
+  }
+  return picked;
+}

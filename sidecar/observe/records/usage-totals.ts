@@ -1,0 +1,193 @@
+// Usage totals by agent, upstream and model, for the table at the end of `flyball run`.
+
+import type { Call } from '../../../core/call/call.ts';
+import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import { rememberLast } from '../../../core/common/remember-last.ts';
+import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
+
+/**
+ * What one agent did with one model or upstream. The fields are JSON keys of `GET /v1/usage`, in which `admitted` means
+ * allowed and `refused` means denied.
+ */
+export type UsageRow = {
+  readonly agent: string;
+  readonly upstream: string;
+  /** The model; for calls without one the tool. */
+  readonly subject: string;
+  /** Present only if the row counts tool calls in a model's responses, not requests. */
+  readonly fromModel?: true;
+  readonly admitted: number;
+  /** How many of the allowed calls were held first, and their total hold time. */
+  readonly held: number;
+  readonly heldMs: number;
+  readonly refused: number;
+  /** Denials by class; only classes that occurred. */
+  readonly refusals: Readonly<Partial<Record<DenyClass, number>>>;
+  /** Allowed calls that a Shadow policy would have denied. */
+  readonly wouldRefuse: number;
+  /** The last call that was denied, or would have been. */
+  readonly lastRefusal?: LastDenial | undefined;
+  /** Cached input included. */
+  readonly inputTokens: number;
+  readonly outputTokens: number;
+  readonly spendMicros: number;
+  /** How many calls are in these three amounts with an estimate, for lack of a full report. Absent if none is. */
+  readonly estimatedCalls?: number | undefined;
+  /** The part of `spendMicros` whose price is a guess. Absent if there is none. */
+  readonly guessedMicros?: number | undefined;
+};
+
+/** Why a call was denied, and the id of that decision. */
+export type LastDenial = { readonly reason: Reason; readonly id: string };
+
+/** The amounts of several rows together. */
+export type UsageSum = Pick<
+  UsageRow,
+  | 'admitted'
+  | 'held'
+  | 'refused'
+  | 'wouldRefuse'
+  | 'inputTokens'
+  | 'outputTokens'
+  | 'spendMicros'
+  | 'estimatedCalls'
+  | 'guessedMicros'
+>;
+
+/** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
+export function sumUsage(rows: readonly UsageRow[]): UsageSum {
+  const sum = {
+    admitted: 0,
+    held: 0,
+    refused: 0,
+    wouldRefuse: 0,
+    inputTokens: 0,
+    outputTokens: 0,
+    spendMicros: 0,
+  };
+  let estimatedCalls = 0;
+  let guessedMicros = 0;
+  for (const row of rows) {
+    sum.admitted += row.fromModel ? 0 : row.admitted;
+    sum.held += row.held;
+    sum.refused += row.refused;
+    sum.wouldRefuse += row.wouldRefuse;
+    sum.inputTokens += row.inputTokens;
+    sum.outputTokens += row.outputTokens;
+    sum.spendMicros += row.spendMicros;
+    estimatedCalls += row.estimatedCalls ?? 0;
+    guessedMicros += row.guessedMicros ?? 0;
+  }
+  return {
+    ...sum,
+    ...(estimatedCalls > 0 && { estimatedCalls }),
+    ...(guessedMicros > 0 && { guessedMicros }),
+  };
+}
+
+type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
+  refusals: Partial<Record<DenyClass, number>>;
+};
+
+type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject' | 'fromModel'>;
+
+/**
+ * The most rows that are kept. Beyond that, each listed agent gets one row, and all unlisted agents share one. The
+ * bound is needed because callers choose names: of models, tools, upstreams (over gRPC) and unlisted agents.
+ */
+const MAX_ROWS = 1_000;
+const OTHER = 'other';
+
+const FROM_MODEL = { fromModel: true } as const;
+
+/** Sums decisions and settlements by agent, upstream and model. */
+export class UsageTotals {
+  readonly #rows = new Map<string, Mutable>();
+
+  /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = at once). */
+  decided(call: Call, denyClass: DenyClass | undefined, heldMs: number): void {
+    const row = this.#rowOf(call);
+    if (denyClass === undefined) {
+      row.admitted += 1;
+      row.held += heldMs > 0 ? 1 : 0;
+      row.heldMs += heldMs;
+    } else {
+      row.refused += 1;
+      row.refusals[denyClass] = (row.refusals[denyClass] ?? 0) + 1;
+    }
+  }
+
+  /** Records the denial of such a decision. `isShadow`: it was not enforced. */
+  denied(call: Call, denial: LastDenial, isShadow: boolean): void {
+    const row = this.#rowOf(call);
+    row.lastRefusal = denial;
+    if (isShadow) row.wouldRefuse += 1;
+  }
+
+  /** Adds the usage of an allowed call that has ended. */
+  settled(call: Call, usage: Usage | undefined, spendMicros: number | undefined, isEstimated = false): void {
+    const row = this.#rowOf(call);
+    if (usage !== undefined) {
+      row.inputTokens += wholeInputTokens(usage);
+      row.outputTokens += usage.outputTokens;
+    }
+    row.spendMicros += spendMicros ?? 0;
+    if (isEstimated && (usage !== undefined || spendMicros))
+      row.estimatedCalls = (row.estimatedCalls ?? 0) + 1;
+  }
+
+  /** Marks this much of the settled spend as guessed. */
+  guessed(call: Call, micros: number): void {
+    const row = this.#rowOf(call);
+    row.guessedMicros = (row.guessedMicros ?? 0) + micros;
+  }
+
+  /** All rows, by agent, upstream and subject. */
+  rows(): UsageRow[] {
+    return [...this.#rows.entries()]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, row]) => ({ ...row, refusals: { ...row.refusals } }));
+  }
+
+  #rowOf(call: Call): Mutable {
+    const subject = call.kind === 'LLM' ? call.model : call.tool;
+    const known = this.#rows.get(toKey(call.agent, call.upstream, subject, call.isFromModel));
+    if (known !== undefined) return known;
+    const origin = call.isFromModel ? FROM_MODEL : undefined;
+    if (this.#rows.size < MAX_ROWS)
+      return this.#row({ agent: call.agent, upstream: call.upstream, subject, ...origin });
+    return this.#row({
+      agent: call.agentListed ? call.agent : OTHER,
+      upstream: OTHER,
+      subject: OTHER,
+      ...origin,
+    });
+  }
+
+  #row(who: RowKey): Mutable {
+    const key = toKey(who.agent, who.upstream, who.subject, who.fromModel);
+    let row = this.#rows.get(key);
+    if (row === undefined) {
+      row = {
+        ...who,
+        admitted: 0,
+        held: 0,
+        heldMs: 0,
+        refused: 0,
+        refusals: {},
+        wouldRefuse: 0,
+        inputTokens: 0,
+        outputTokens: 0,
+        spendMicros: 0,
+      };
+      this.#rows.set(key, row);
+    }
+    return row;
+  }
+}
+
+const toKey = rememberLast(
+  (agent: string, upstream: string, subject: string, fromModel: boolean | undefined) =>
+    `${agent}\n${upstream}\n${subject}${fromModel ? '\n' : ''}`,
+);

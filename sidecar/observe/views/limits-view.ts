@@ -1,0 +1,156 @@
+// What an agent may see of its own limits: `GET /v1/limits`.
+
+import { type Call, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
+import { type Key, keyOf } from '../../../core/key/key.ts';
+import { OVERFLOW } from '../../../core/key/key-pool.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { matchesAny } from '../../../core/policy/value/glob.ts';
+import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
+import type { KeyStanding, Standing } from '../../../core/view/standing.ts';
+import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
+
+export type LimitsView = {
+  readonly agent: string;
+  readonly namespace: string;
+  /** Whether the user whose keys are shown is verified. An unverified user of the same name has other keys. */
+  readonly userVerified: boolean;
+  readonly revision: number;
+  readonly limits: readonly LimitView[];
+};
+
+/** The status of a limit for one key. */
+export type OwnStanding = { readonly key: readonly string[]; readonly standing: Standing };
+
+/** Which agent asks, and for which of its keys. */
+export type ViewQuery = {
+  readonly agent: string | undefined;
+  /** The user in a verified token; undefined without one. */
+  readonly verifiedUser: string | undefined;
+  /** Client-supplied, as is the session. Undefined if not given. */
+  readonly user: string | undefined;
+  readonly session: string | undefined;
+};
+
+/** The requester's identity in the form of a call, and the names that it has called. */
+type Requester = { readonly call: Call; readonly names: ReadonlySet<string> };
+
+/** Buckets shown for each limit. */
+const MAX_KEYS = 100;
+
+/** The key parts that identify the requester. It sees only keys in which these match its own. */
+const IDENTITY_PARTS: ReadonlySet<KeyPart> = new Set(['tenant', 'agent', 'user', 'session', 'pod']);
+
+/**
+ * The limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are the
+ * models, tools and upstreams that the agent has called. Among keys shared by agents, it sees only these.
+ */
+export function toLimitsView(
+  source: LimitsSource,
+  workload: Workload,
+  query: ViewQuery,
+  names: ReadonlySet<string>,
+): LimitsView {
+  const call = toRequesterCall(workload, query);
+  return {
+    agent: call.agent,
+    namespace: call.tenant,
+    userVerified: call.userVerified,
+    revision: source.revision,
+    limits: ownStandings(source, workload, query, names).map(({ key, standing }) =>
+      toView(standing.rule, key, standing),
+    ),
+  };
+}
+
+/** The same limits as `toLimitsView`, as raw statuses. */
+export function ownStandings(
+  source: LimitsSource,
+  workload: Workload,
+  query: ViewQuery,
+  names: ReadonlySet<string>,
+): OwnStanding[] {
+  const requester = { call: toRequesterCall(workload, query), names };
+  return source.rules
+    .filter(({ match }) => matchesAny(match.agents, requester.call.agent))
+    .flatMap((rule) => standingsOfRule(source, rule, requester));
+}
+
+/** A placeholder call that carries only the requester's identity. */
+function toRequesterCall(workload: Workload, query: ViewQuery): Call {
+  return {
+    kind: 'HTTP',
+    tenant: workload.tenant,
+    ...agentOf(workload, query.agent),
+    ...userOf(workload, { verifiedUser: query.verifiedUser, said: query.user }),
+    session: cleanId(query.session ?? workload.pod),
+    tool: UNKNOWN,
+    toolNames: [],
+    model: UNKNOWN,
+    upstream: UNKNOWN,
+    pod: workload.pod,
+    method: '',
+    path: '',
+    inputTokens: 0,
+    maxOutputTokens: 0,
+    args: undefined,
+  };
+}
+
+/**
+ * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
+ * one. A bucket that it gets later starts no fuller than that.
+ */
+function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Requester): OwnStanding[] {
+  const own: OwnStanding[] = [];
+  let overflow: Standing | undefined;
+  // The key that a call with a client-supplied tool and model would have.
+  const requester = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
+  const isNarrower = rule.per.some((part) => !IDENTITY_PARTS.has(part));
+  // If all parts are identity, the requester has just one key. That avoids scanning up to 100,000 others.
+  const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
+  for (const entry of entries) {
+    if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(requester.key, rule, entry));
+    else if (own.length < MAX_KEYS && isOwn(rule, entry, requester)) own.push(entry);
+  }
+  if (own.length > 0 && !(isNarrower && overflow !== undefined)) return own;
+  return [...own, toUnused(rule, call, overflow)];
+}
+
+/** The status of a key that has no bucket of its own yet. */
+function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): OwnStanding {
+  const key = rule.per.map((part) =>
+    overflow !== undefined && !IDENTITY_PARTS.has(part) ? OVERFLOW : call[part],
+  );
+  const full = { rule, remaining: rule.shape.capacity, usedPercent: 0, resetMs: 0 };
+  return { key, standing: overflow ?? full };
+}
+
+/**
+ * Whether the requester may see this key. A key without an agent part could reveal models or tools that others call.
+ */
+function isOwn(
+  rule: LimitRule,
+  entry: KeyStanding,
+  { call, names, key }: Requester & { readonly key: Key },
+): boolean {
+  if (entry.verifiedUser !== key.verifiedUser) return false;
+  const isShared = !rule.per.includes('agent');
+  return rule.per.every((part, i) => {
+    const value = entry.key[i] ?? '';
+    return IDENTITY_PARTS.has(part) ? value === call[part] : !isShared || names.has(value);
+  });
+}
+
+/** Does this overflow bucket serve such keys? */
+function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStanding): boolean {
+  const agent = entry.key[rule.per.indexOf('agent')];
+  return (
+    entry.trust === trust &&
+    (agent === undefined || agent === OVERFLOW || agent === sharer.agent) &&
+    (entry.verifiedUser === undefined || entry.verifiedUser === sharer.verifiedUser)
+  );
+}
+
+function lowest(a: Standing | undefined, { standing }: KeyStanding, isShared: boolean): Standing | undefined {
+  return !isShared || (a !== undefined && a.remaining < standing.remaining) ? a : standing;
+}

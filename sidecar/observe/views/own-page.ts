@@ -1,0 +1,74 @@
+// Serves the page of a standalone sidecar. This file is loaded only if the page is served.
+
+import type { Admin } from '../../../admin/admin.ts';
+import type { HistoryReader } from '../../../core/history/usage-history.ts';
+import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { isSameTarget } from '../../../core/stops/stop-action.ts';
+import { toAllLimits } from '../../../core/view/limit-view.ts';
+import { createPageServer, type PageServer } from '../../../page/server/page-server.ts';
+import type { PageSource } from '../../../page/server/page-source.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { HostProgram } from '../../call/host-program.ts';
+import { createLoopbackAccess } from '../../identity/loopback-access.ts';
+import { replay } from '../../steps/stops/stop-file.ts';
+import type { StopSources } from '../../steps/stops/stop-sources.ts';
+import type { PolicyEdits } from './policy-edits.ts';
+
+/** `port`: 0 for any. `person`: the name under which acts are recorded. */
+export type OwnPageOptions = { readonly port: number; readonly person: string };
+
+export type OwnPageParts = {
+  readonly parts: Pick<HostProgram, 'log' | 'confirmation'>;
+  readonly clock: Clock;
+  readonly governor: Governor;
+  readonly stops: StopSources;
+  readonly admin: Admin;
+  readonly edits: PolicyEdits;
+  readonly history: HistoryReader;
+  activity(): readonly AgentActivity[];
+};
+
+/** Listens on loopback. Rejects as `createPageServer` does. */
+export function serveOwnPage({ port, person }: OwnPageOptions, page: OwnPageParts): Promise<PageServer> {
+  const { clock, parts } = page;
+  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
+  return createPageServer({ host: '127.0.0.1', port, source: toSource(page), access, clock, log: parts.log });
+}
+
+function toSource(page: OwnPageParts): PageSource {
+  const { governor, stops, admin, history } = page;
+  const orProblem = <T>(work: Promise<T>): Promise<T> =>
+    work.catch((error: NodeJS.ErrnoException) => {
+      const cause = `The state folder cannot be used (${error.code}): check its rights and the disk.`;
+      throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
+    });
+  const readActions = async () => ({
+    stops: await admin.stopHistory(),
+    policies: page.edits.all,
+    answers: await admin.approvalHistory(),
+    budgets: await admin.budgetHistory(),
+  });
+  return {
+    ...admin,
+    history,
+    state: async () => {
+      const active = governor.active.stops;
+      // The history includes the agents of all of this user's runs, so the page also shows their stops.
+      const ofOthers = replay(stops.machineActs).filter(
+        ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
+      );
+      return {
+        ...toAllLimits(governor.views),
+        revision: governor.active.policies.revision,
+        sidecars: { connected: 1, silent: 0, behind: 0 },
+        stops: [...active, ...ofOthers],
+        agents: page.activity(),
+        approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
+      };
+    },
+    acts: () => orProblem(readActions()),
+    stop: (action) => orProblem(admin.stop(action)),
+  };
+}

@@ -1,0 +1,147 @@
+// The views that a sidecar serves. An agent sees its own limits, usage and decisions; the operator sees everything.
+
+import { UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import { toAllLimits } from '../../../core/view/limit-view.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { OpenCount } from '../../call/open-calls.ts';
+import type { Workload } from '../../identity/identity.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { LogEntry } from '../records/decision-log.ts';
+import type { MinuteUse } from '../records/last-minute.ts';
+import type { UsageRow } from '../records/usage-totals.ts';
+import {
+  type LimitsView,
+  type OwnStanding,
+  ownStandings,
+  toLimitsView,
+  type ViewQuery,
+} from './limits-view.ts';
+import { type TopView, toAgentViews } from './top-view.ts';
+
+/** The identity of this sidecar: `GET /v1/about`. */
+export type AboutView = {
+  /** Version of the sidecar. */
+  readonly flyball: string;
+  readonly agent: string;
+  readonly namespace: string;
+  /** Identifies the process. Another process has its own buckets and totals. */
+  readonly pod: string;
+  /** Where calls are forwarded to, by the name of the upstream. No credentials. */
+  readonly upstreams: Readonly<Record<string, string>>;
+  /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
+  readonly providers?: readonly string[];
+  /** Absent unless the forward proxy is turned on. */
+  readonly forwardProxy?: true;
+  /** Whether a policy has the name of this agent. Absent if that is not known. */
+  readonly isNamedByPolicy?: boolean;
+};
+
+/** What one agent used since the sidecar started: `GET /v1/usage`. */
+export type UsageView = {
+  readonly agent: string;
+  readonly pod: string;
+  /** The agent's calls in progress. Their usage is not in the rows yet. */
+  readonly openCalls: number;
+  readonly usage: readonly UsageRow[];
+};
+
+/** What the views are made from. */
+export type ViewSources = {
+  readonly version: string;
+  readonly governor: Governor;
+  readonly workload: Workload;
+  readonly clock: Clock;
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly hasHistory: boolean;
+  readonly isForwardProxy: boolean;
+  readonly namesAgent?: ((agent: string) => boolean) | undefined;
+  usage(): readonly UsageRow[];
+  lastMinute(agent: string): MinuteUse | undefined;
+  decision(id: string): LogEntry | undefined;
+  openByAgent(): ReadonlyMap<string, OpenCount>;
+};
+
+/** The views of one sidecar. */
+export type OwnViews = OwnRoutes & {
+  limits(query: ViewQuery): LimitsView;
+  /** The same limits as `limits`, as raw statuses. */
+  standings(query: ViewQuery): OwnStanding[];
+};
+
+/** How long the top view is cached. Building it reads every bucket. */
+const TOP_REUSE_MS = 250;
+
+/** The JSON-ready data of the endpoints. `agent` is undefined if the path names none. */
+export interface OwnRoutes {
+  /** The identity of this sidecar, and where it forwards calls. */
+  about(agent: string | undefined): unknown;
+  /** The limits of one agent. `user` and `session` narrow to their keys. */
+  limits(query: ViewQuery): unknown;
+  /** What one agent used. */
+  usage(agent: string | undefined): unknown;
+  /**
+   * One of the last 10,000 decisions, or undefined. If the path names an agent, only that agent's decisions are found.
+   */
+  decision(id: string, agent: string | undefined): unknown;
+  /** Every limit and agent. */
+  top(): unknown;
+}
+
+export function createOwnViews(sources: ViewSources): OwnViews {
+  const { governor, workload } = sources;
+  const rowsOf = (agent: string): UsageRow[] => sources.usage().filter((row) => row.agent === agent);
+  const namesOf = (agent = workload.agent): ReadonlySet<string> =>
+    new Set([UNKNOWN, UNREADABLE_MODEL, ...rowsOf(agent).flatMap((row) => [row.upstream, row.subject])]);
+  let top: TopView | undefined;
+  return {
+    about: (agent = workload.agent): AboutView => ({
+      flyball: sources.version,
+      agent,
+      ...(sources.isForwardProxy && { forwardProxy: true }),
+      ...(sources.namesAgent && { isNamedByPolicy: sources.namesAgent(agent) }),
+      namespace: workload.tenant,
+      pod: workload.pod,
+      upstreams: Object.fromEntries(
+        [...sources.upstreams].map(([name, { origin, paths }]) => [name, origin + paths.base]),
+      ),
+      providers: [...sources.upstreams].flatMap(([name, { service }]) =>
+        service === OTHER_SERVICE ? [] : name,
+      ),
+    }),
+    limits: (query) => toLimitsView(governor.views, workload, query, namesOf(query.agent)),
+    standings: (query) => ownStandings(governor.views, workload, query, namesOf(query.agent)),
+    usage: (agent = workload.agent): UsageView => ({
+      agent,
+      pod: workload.pod,
+      openCalls: sources.openByAgent().get(agent)?.open ?? 0,
+      usage: rowsOf(agent),
+    }),
+    decision: (id, agent) => {
+      const entry = sources.decision(id);
+      return agent === undefined || entry?.decision.agent === agent ? entry : undefined;
+    },
+    top: () => {
+      const atMs = sources.clock.nowMs();
+      if (top === undefined || atMs - top.atMs >= TOP_REUSE_MS) top = toTop(sources, atMs);
+      return top;
+    },
+  };
+}
+
+function toTop(sources: ViewSources, atMs: number): TopView {
+  const { version, governor, workload, usage, openByAgent, hasHistory } = sources;
+  return {
+    flyball: version,
+    namespace: workload.tenant,
+    revision: governor.active.policies.revision,
+    atMs,
+    ...toAllLimits(governor.views),
+    agents: toAgentViews(usage(), openByAgent()).map((view) => ({
+      ...view,
+      ...sources.lastMinute(view.agent),
+    })),
+    hasHistory,
+  };
+}

@@ -1,0 +1,34 @@
+// Tracks which policies have changed since this process started. Files do not show who edited them.
+
+import { policyLabel } from '../../../core/denial/denial.ts';
+import type { PolicyEdit } from '../../../core/page/page-source.ts';
+import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+
+const MAX_EDITS = 200;
+
+export class PolicyEdits {
+  /** The oldest first. */
+  all: readonly PolicyEdit[] = [];
+  #documents: ReadonlyMap<string, string | undefined> | undefined;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Records the differences from the previous load. The first load is not a change. */
+  take({ policies, documents }: PolicyLoad & { kind: 'loaded' }, revision: number): void {
+    const atMs = this.#clock.wallMs();
+    const now = new Map(policies.map((policy, at) => [policyLabel(policy), documents[at]]));
+    const before = this.#documents ?? now;
+    this.#documents = now;
+    const edits = [...new Set([...before.keys(), ...now.keys()])]
+      .filter((policy) => before.get(policy) !== now.get(policy))
+      .map((policy): PolicyEdit => {
+        const change = before.has(policy) ? 'changed' : 'created';
+        return { atMs, by: '', policy, revision, change: now.has(policy) ? change : 'deleted' };
+      });
+    this.all = [...this.all, ...edits].slice(-MAX_EDITS);
+  }
+}

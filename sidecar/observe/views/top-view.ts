@@ -1,0 +1,47 @@
+// The operator's view of a running sidecar: `GET /v1/top`. It covers every limit and agent, so it is not served under
+// an agent's path. The most used keys come first, because few fit on a screen.
+
+import type { MostUsed } from '../../../core/view/limit-view.ts';
+import type { OpenCount } from '../../call/open-calls.ts';
+import type { MinuteUse } from '../records/last-minute.ts';
+import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
+
+/** What one agent has done since the sidecar started, and what it does now. Earlier builds omit the last minute. */
+export type AgentView = UsageSum &
+  Partial<MinuteUse> & {
+    readonly agent: string;
+    /** Calls in progress: being read, held, or waiting for the end of their response. */
+    readonly openCalls: number;
+    readonly heldNow: number;
+  };
+
+export type TopView = MostUsed & {
+  /** Version of the sidecar. */
+  readonly flyball: string;
+  readonly namespace: string;
+  readonly revision: number;
+  /** Monotonic milliseconds of the sidecar, to measure rates between two views. */
+  readonly atMs: number;
+  readonly agents: readonly AgentView[];
+  /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
+  readonly hasHistory?: boolean;
+};
+
+/** Every agent that has called, by name. */
+export function toAgentViews(
+  rows: readonly UsageRow[],
+  open: ReadonlyMap<string, OpenCount>,
+): readonly AgentView[] {
+  const rowsOf = new Map<string, UsageRow[]>();
+  for (const agent of open.keys()) rowsOf.set(agent, []);
+  for (const row of rows) {
+    const known = rowsOf.get(row.agent);
+    if (known === undefined) rowsOf.set(row.agent, [row]);
+    else known.push(row);
+  }
+  return [...rowsOf.keys()].sort().map((agent) => {
+    const count = open.get(agent);
+    const sum = sumUsage(rowsOf.get(agent) ?? []);
+    return { ...sum, agent, openCalls: count?.open ?? 0, heldNow: count?.held ?? 0 };
+  });
+}

@@ -1,0 +1,83 @@
+// The types for metering a model call: an estimate before it, and the usage after it.
+
+import type { CallCost, Metering, OutputCap } from '../../../core/call/cost.ts';
+import type { CountedTokens } from '../../../core/call/counted-tokens.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import type { CallFacts, RequestFacts, Seller } from '../protocol.ts';
+
+/** What a model call used in the end. */
+export type MeteredUse = {
+  readonly usage: Usage;
+  /** Tokens as limits count them. */
+  readonly tokens: CountedTokens;
+  /** Undefined if the model has no price. */
+  readonly spendMicros: number | undefined;
+  /** The model or its service tier has no price of its own, so `spendMicros` is a guess. */
+  readonly isPriceGuessed?: boolean;
+};
+
+/**
+ * The progress of a running model call. `used` is its certain usage; `held` is its reservation under learned limits.
+ */
+export type MeteredProgress = {
+  readonly used: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
+  readonly held: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
+};
+
+/** How far the estimate of a call was off, each as |estimated - reported| / reported. */
+export type EstimateError = {
+  /** The main kind of input; `unseen` if the body refers to input that it does not contain. */
+  readonly text: 'prose' | 'code' | 'non_ascii' | 'unseen';
+  readonly input: number;
+  /** Undefined if the provider reported no output. */
+  readonly output: number | undefined;
+};
+
+/** The cost of one model call, before and after. */
+export interface MeteredModelCall {
+  readonly cost: CallCost;
+  readonly metering: Metering;
+  /** The dollars of `cost` are a guess. */
+  readonly isPriceGuessed?: boolean | undefined;
+  /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
+  readonly output?: OutputCap | undefined;
+  /** No cap bounds what it costs, so strict limits must deny it. */
+  readonly isUnbounded?: boolean | undefined;
+  /** See `DecideRequest`. */
+  readonly why?: string | undefined;
+  readonly isWithoutTokens?: boolean;
+  /** The request fixes the cost, so `guessed` is no estimate once the provider has accepted the call. */
+  readonly isExact?: boolean;
+  /**
+   * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
+   * report. `isCut`: the response ended at a cap that Flyball imposed.
+   */
+  reported(
+    usage: Usage,
+    isCut?: boolean,
+  ): { readonly use: MeteredUse; readonly error: EstimateError | undefined };
+  /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. See also `guessed`. */
+  progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
+  /**
+   * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
+   * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by leaving early.
+   * - Output: the larger of that in `cut` and that seen. For a non-streaming or background response it is at least the
+   *   expected output, because such a response may not show everything that was generated. If such a response
+   *   reports only some of its choices, each byte counts as a token. Only a report can exceed `mostOutput`.
+   */
+  guessed(outputBytes: number, cut?: Usage, mostOutput?: number): MeteredUse;
+}
+
+/** The facts of a request that determine how much output its response shows, and what it costs. */
+export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
+  readonly body: { readonly length: number } | undefined;
+  /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
+  readonly isRegional: boolean;
+  readonly seller?: Seller | undefined;
+};
+
+/** Prices and estimates calls. */
+export interface Meter {
+  /** Starts to meter a call. `request` is the HTTP request that carries it. */
+  open(call: CallFacts, request: MeterRequestFacts, agent: string): MeteredModelCall;
+}

@@ -1,0 +1,278 @@
+// The meter for model calls. It prices the estimate before a call and the provider's report after it.
+
+import type { StrictCaps } from '../../../common/agent-env/call-settings.ts';
+import {
+  createModelCost,
+  createRequestCost,
+  type OutputCap,
+  type OutputPrice,
+} from '../../../core/call/cost.ts';
+import { countedTokens, wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
+import type { Usage } from '../../../core/call/usage.ts';
+import type { EstimateInput, Estimator } from '../../../core/estimate/estimator.ts';
+import type { InputFeatures } from '../../../core/estimate/features.ts';
+import { seenOutputTokens } from '../../../core/estimate/seen-output.ts';
+import { inDearestMedia } from '../../../core/prices/media-bill.ts';
+import { isGuess, type Price } from '../../../core/prices/price.ts';
+import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../../core/prices/quote.ts';
+import { type ServiceClass, spendOf, strictPriceOf } from '../../../core/prices/spend.ts';
+import type { OutputField } from '../protocol.ts';
+import { CallPricing } from './call-pricing.ts';
+import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
+import type { PriceSource } from './prices.ts';
+
+const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS), spendMicros: 0 };
+
+type Terms = Omit<MeteredModelCall, 'reported' | 'progress' | 'guessed'>;
+
+/** A meter that learns in `estimator` and charges each call at the `prices` of the moment at which it began. */
+export function createModelMeter(
+  estimator: Estimator,
+  prices: PriceSource,
+  strictCaps: StrictCaps = 'lower',
+): Meter {
+  const isLowering = strictCaps === 'lower';
+  return {
+    open: (call, request, agent) => {
+      const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
+      const { body, stream, background, isRegional, output } = request;
+      const pricing = new CallPricing(prices, call, request);
+      const listed = pricing.priceOf(undefined, tier);
+      const price = listed?.isWithoutTokens ? undefined : listed;
+      const input: EstimateInput = {
+        agent,
+        model,
+        conversation,
+        previousAnswer,
+        features,
+        bodyBytes: body?.length ?? 0,
+        maxOutputTokens,
+        modelMaxOutputTokens: price?.maxOutputTokens,
+      };
+      if (call.quote !== undefined) return openQuotedCall(call.quote, listed, pricing);
+      const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
+      return openCall(estimator, { price, service, pricing }, input, {
+        showsOutput: stream && !background,
+        output: isLowering ? output : undefined,
+        isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
+        why: call.whyUnbounded,
+      });
+    },
+  };
+}
+
+/** The pricing of one call: the expected price, and that of its usage. */
+type CallPrice = {
+  readonly price: Price | undefined;
+  readonly service: ServiceClass;
+  readonly pricing: CallPricing;
+};
+
+type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
+  /** All output is visible as it is generated. */
+  readonly showsOutput: boolean;
+  readonly output: OutputField | undefined;
+};
+
+/** A background call is metered long after its exchange has ended, so nothing here may keep the body. */
+function openCall(
+  estimator: Estimator,
+  { price, service, pricing }: CallPrice,
+  input: EstimateInput,
+  { showsOutput, output, isUnbounded, why }: CallShape,
+): MeteredModelCall {
+  const estimate = estimator.estimate(input);
+  const toGuess = (usage: Usage): MeteredUse =>
+    pricing.toUse(price ? inDearestMedia(price, usage, false) : usage);
+  const toLearnedUse = (outputTokens: number): MeteredUse =>
+    toGuess({
+      inputTokens: estimate.typical.input,
+      cacheReadTokens: estimate.typical.cacheReads,
+      cacheWriteTokens: 0,
+      outputTokens,
+    });
+  let hiddenTokens = 0;
+  let ranForMs = 0;
+  return {
+    cost: createModelCost(estimate, price && spendOf(price, estimate, service)),
+    isUnbounded,
+    why,
+    output: output && new EstimatedCap(estimator, { input, estimate, price, service }, output),
+    metering: price === undefined ? 'without-price' : 'complete',
+    isPriceGuessed: price && isGuess(price, service.tier),
+    reported: (usage, isCut) => {
+      // A sum has the prompt once for each choice, which would teach a wrong size.
+      const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);
+      if (ratio !== undefined) estimator.learnSpeed(input, usage.outputTokens, ranForMs);
+      return {
+        use: pricing.toUse(usage),
+        error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
+      };
+    },
+    progress: (outputBytes, ranMs, mostOutput) => {
+      const most = obeyedCap(mostOutput, outputBytes);
+      const seen = Math.min(seenOutputTokens(outputBytes), most);
+      // Hidden thinking can only be estimated from the elapsed time.
+      if (outputBytes === 0) hiddenTokens = estimator.unseenOutput(input, ranMs);
+      ranForMs = ranMs;
+      return {
+        used: toLearnedUse(seen),
+        held: toLearnedUse(Math.min(estimator.heldOutput(input, hiddenTokens + seen), most)),
+      };
+    },
+    guessed: (outputBytes, cut, mostOutput) => {
+      const output = showsOutput
+        ? seenOutputTokens(outputBytes)
+        : guessPlainOutput(outputBytes, estimator.expectedOutput(input), cut);
+      return toGuess({
+        ...cut,
+        ...guessInput(estimate, cut),
+        parts: undefined,
+        tier: cut === undefined ? service.tier : cut.tier,
+        outputTokens: Math.max(cut?.outputTokens ?? 0, Math.min(output, obeyedCap(mostOutput, outputBytes))),
+      });
+    },
+  };
+}
+
+/** Four times what a token of prose has. */
+const MAX_BYTES_PER_TOKEN = 16;
+
+/** The bound of an estimate. There is none if the answer is too long for its cap, because its server ignores that. */
+function obeyedCap(cap: number | undefined, outputBytes: number): number {
+  return cap !== undefined && outputBytes <= cap * MAX_BYTES_PER_TOKEN ? cap : Number.POSITIVE_INFINITY;
+}
+
+/** The output of a response that may not show all of it. One that lacks the reports of some choices does show it. */
+function guessPlainOutput(outputBytes: number, expected: number, cut: Usage | undefined): number {
+  return cut?.summedChoices === 'some' ? outputBytes : Math.max(seenOutputTokens(outputBytes), expected);
+}
+
+/** The input of a call with the partial report `cut`, or with none. */
+function guessInput(
+  { typical }: TokenEstimate,
+  cut: Usage | undefined,
+): Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'cacheWriteTokens'> {
+  // Gateways report an input of 0 until the end.
+  if (cut === undefined || wholeInputTokens(cut) === 0)
+    return { inputTokens: typical.input, cacheReadTokens: typical.cacheReads, cacheWriteTokens: 0 };
+  const { inputTokens, cacheReadTokens, cacheWriteTokens } = cut;
+  // The prompts without a report may be longer than those with one.
+  const least = cut.summedChoices === 'some' ? typical.input - cacheReadTokens : 0;
+  return { inputTokens: Math.max(inputTokens, least), cacheReadTokens, cacheWriteTokens };
+}
+
+const NO_PRICE: OutputPrice = { inputMicros: 0, outputMicrosPerMTok: 0 };
+
+type CappedEstimate = Pick<CallPrice, 'price' | 'service'> & {
+  readonly input: EstimateInput;
+  readonly estimate: TokenEstimate;
+};
+
+/**
+ * The output cap of a call. Its minimums and price are computed only if the cap must be lowered. It is a class because
+ * each call has one, and an object literal with getters takes microseconds to create.
+ */
+class EstimatedCap implements OutputCap {
+  readonly tokens: number;
+  readonly isKept: boolean;
+  readonly #estimator: Estimator;
+  readonly #call: CappedEstimate;
+  readonly #field: OutputField;
+
+  constructor(estimator: Estimator, call: CappedEstimate, field: OutputField) {
+    const { input, estimate } = call;
+    this.tokens = estimate.strict.output;
+    this.isKept = input.maxOutputTokens !== undefined || input.modelMaxOutputTokens !== undefined;
+    this.#estimator = estimator;
+    this.#call = call;
+    this.#field = field;
+  }
+
+  get least(): number {
+    return this.#atLeast('alone');
+  }
+
+  get leastBeside(): number {
+    return this.#atLeast('beside');
+  }
+
+  get price(): OutputPrice {
+    const { price, estimate, service } = this.#call;
+    return price === undefined ? NO_PRICE : strictPriceOf(price, estimate, service);
+  }
+
+  #atLeast(when: 'alone' | 'beside'): number {
+    const { answers, least } = this.#field;
+    const useful = this.#estimator.usefulOutput(this.#call.input, when);
+    return Math.min(this.tokens, Math.max(useful, answers * least));
+  }
+}
+
+function toError(
+  features: InputFeatures | undefined,
+  inputRatio: number,
+  { typical }: TokenEstimate,
+  { outputTokens }: Usage,
+): EstimateError {
+  return {
+    text: features === undefined ? 'unseen' : mostOf(features),
+    input: Math.abs(inputRatio - 1),
+    output: outputTokens === 0 ? undefined : Math.abs(typical.output - outputTokens) / outputTokens,
+  };
+}
+
+function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatures): EstimateError['text'] {
+  if (references !== undefined) return 'unseen';
+  if (nonAsciiBytes > proseBytes && nonAsciiBytes > codeBytes) return 'non_ascii';
+  return codeBytes > proseBytes ? 'code' : 'prose';
+}
+
+/**
+ * Every limit reserves the most that the call can cost, because such calls are few and dear. A call that ends without a
+ * report is charged that too: the provider finishes an image even if its client has left.
+ */
+function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPricing): MeteredModelCall {
+  const purchase = purchaseOf(quote, price);
+  const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : pricing.toUse(purchase.most);
+  const toReported = (usage: Usage): MeteredUse => {
+    const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
+    // A report in units that the model is not sold by says nothing about its cost.
+    const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
+    return isInOtherUnits ? most : pricing.toUse({ ...usage, sold });
+  };
+  return {
+    ...(purchase === undefined
+      ? { cost: createRequestCost(), metering: 'unreadable', why: quote.why }
+      : toTerms(purchase, pricing.toUse(purchase.expected), most)),
+    reported: (usage) => ({ use: toReported(usage), error: undefined }),
+    progress: () => ({ used: NO_USE, held: most }),
+    guessed: (_outputBytes, cut) => (cut === undefined || quote.hasSeveralReports ? most : toReported(cut)),
+  };
+}
+
+function toTerms({ whyUnbounded, isWithoutTokens }: Purchase, expected: MeteredUse, most: MeteredUse): Terms {
+  const isExact = isWithoutTokens && whyUnbounded === undefined;
+  const known = isExact ? most : NO_USE;
+  const spend =
+    most.spendMicros === undefined
+      ? undefined
+      : {
+          learned: most.spendMicros,
+          strict: most.spendMicros,
+          typical: expected.spendMicros ?? 0,
+          knownLearned: known.spendMicros ?? 0,
+          knownStrict: most.spendMicros,
+        };
+  const tokens = { learned: most.tokens, strict: most.tokens, typical: expected.tokens, known: known.tokens };
+  return {
+    cost: createModelCost({ ...tokens, outputBounded: true }, spend),
+    metering: spend === undefined ? 'without-price' : 'complete',
+    isPriceGuessed: most.isPriceGuessed,
+    isExact,
+    isWithoutTokens,
+    isUnbounded: whyUnbounded !== undefined,
+    why: whyUnbounded,
+  };
+}

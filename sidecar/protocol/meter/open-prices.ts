@@ -1,0 +1,139 @@
+// The prices of a running sidecar, kept up to date from each of their sources.
+
+import type { PriceKeeper } from '../../../common/prices/daily-prices.ts';
+import type { PriceSettings } from '../../../common/prices/price-settings.ts';
+import { type PriceUpdate, unlessOutdated } from '../../../common/prices/price-update.ts';
+import { PriceBook } from '../../../core/prices/list/price-book.ts';
+import { BUILT_IN, PriceList } from '../../../core/prices/list/price-list.ts';
+import type { PriceTable } from '../../../core/prices/price-table.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { readPriceTable } from './price-file.ts';
+import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
+import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
+
+/** What a control plane has sent. */
+type ClusterPrices = {
+  readonly table?: PriceTable | undefined;
+  readonly unpricedModels?: UnpricedModels;
+  readonly update?: PriceUpdate;
+};
+
+type OwnSettings = PriceSettings & {
+  readonly prices: string | undefined;
+  readonly unpricedModels: UnpricedModels;
+  readonly state: string | undefined;
+};
+
+export type PriceContext = { readonly clock: Clock; readonly lifecycle: Lifecycle };
+
+export type PriceParts = {
+  readonly log: Log;
+  /** The user's state folder, and the same again if this process may add to it. */
+  readonly stopFolder?: string | undefined;
+  readonly recordFolder?: string | undefined;
+};
+
+type OpenPrices = {
+  readonly prices: Prices;
+  /** Adds to what was sent before. This process's own table wins over the sent one, and a sent list over its own. */
+  takeSent(sent: ClusterPrices): void;
+};
+
+/** Throws a Problem (INVALID) if the file of `--prices` is not a price table. */
+export async function openPrices(
+  settings: OwnSettings,
+  { log, stopFolder, recordFolder }: PriceParts,
+  { clock, lifecycle }: PriceContext,
+): Promise<OpenPrices> {
+  const folders = [settings.state, stopFolder].filter((folder) => folder !== undefined);
+  const local = new LocalPrices(folders, settings.state ?? recordFolder, log, () => apply());
+  await local.read();
+  const table = await readPriceTable(settings.prices, new PriceList(local.update ?? BUILT_IN));
+  let sent: ClusterPrices = {};
+  const toUpdate = (): PriceUpdate | undefined => unlessOutdated(sent.update) ?? local.update;
+  const toRules = () => ({
+    book: new PriceBook(new PriceList(toUpdate() ?? BUILT_IN), table ?? sent.table),
+    unpriced:
+      UNPRICED_MODELS.findLast((way) => way === sent.unpricedModels || way === settings.unpricedModels) ??
+      'newest',
+  });
+  const prices = new Prices(toRules(), clock, log);
+  let used = toUpdate();
+  const apply = (): void => {
+    const update = toUpdate();
+    if (update?.changedMs !== used?.changedMs)
+      log.info('other list prices are in use', { value: update?.date ?? 'built in' });
+    used = update;
+    prices.use(toRules());
+  };
+  lifecycle.onStop(
+    'saved prices',
+    watchSavedPrices(folders, () => void local.read().then(apply)),
+    0,
+  );
+  if (settings.pricesUrl !== undefined) {
+    const { fetchDaily } = await import('../../../common/prices/daily-prices.ts');
+    const stop = fetchDaily({ url: settings.pricesUrl, keeper: local, clock, log, env: process.env });
+    lifecycle.onStop('daily prices', stop, 0);
+  }
+  return {
+    prices,
+    takeSent: (more) => {
+      sent = { ...sent, ...more };
+      apply();
+    },
+  };
+}
+
+/** The newest prices on this machine. The processes of one user share them through the state folder. */
+class LocalPrices implements PriceKeeper {
+  update: PriceUpdate | undefined;
+  readonly #folders: readonly string[];
+  /** Undefined if nothing may be saved. */
+  readonly #writable: string | undefined;
+  readonly #log: Log;
+  readonly #fetched: () => void;
+  /** What this process fetched and could not save. */
+  #unsaved: PriceUpdate | undefined;
+
+  constructor(folders: readonly string[], writable: string | undefined, log: Log, fetched: () => void) {
+    this.#folders = folders;
+    this.#writable = writable;
+    this.#log = log;
+    this.#fetched = fetched;
+  }
+
+  async read(): Promise<PriceUpdate | undefined> {
+    let last: PriceUpdate | undefined;
+    const saved = await readSavedPrices(this.#folders, (file, error) => {
+      this.#log.warn('saved prices cannot be used and are ignored: run flyball prices update', {
+        file,
+        error,
+      });
+      // A damaged file changes nothing. Only one that is removed brings the built-in prices back.
+      last = this.update;
+    });
+    [this.update] = [saved, last, this.#unsaved]
+      .filter((each) => each !== undefined)
+      .sort((a, b) => b.takenMs - a.takenMs);
+    return this.update;
+  }
+
+  async claim(): Promise<boolean> {
+    return true;
+  }
+
+  async save(update: PriceUpdate): Promise<void> {
+    [this.update, this.#unsaved] = [update, update];
+    this.#fetched();
+    if (this.#writable === undefined) return;
+    try {
+      await savePrices(this.#writable, update);
+      this.#unsaved = undefined;
+    } catch (error) {
+      this.#log.warn('new prices cannot be kept for the next start', { file: this.#writable, error });
+    }
+  }
+}

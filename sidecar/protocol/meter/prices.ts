@@ -1,0 +1,183 @@
+// The price of a call, by the model names that its caller and its provider use.
+
+import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import { asGuess, type DatedPrice, type PriceBook } from '../../../core/prices/list/price-book.ts';
+import { bedrockNames } from '../../../core/prices/model-names.ts';
+import { ANY_VARIANT, FREE, lacksTier, type Price } from '../../../core/prices/price.ts';
+import type { Versions } from '../../../core/prices/relatives.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import type { Seller } from '../protocol.ts';
+
+/**
+ * How a model that is in no table is priced, the most cautious way last. `newest`: as the newest of its family.
+ * `family`: as the most expensive of it. `deny`: it has no price, and limits in dollars deny it.
+ */
+export const UNPRICED_MODELS = ['newest', 'family', 'deny'] as const;
+export type UnpricedModels = (typeof UNPRICED_MODELS)[number];
+
+/** The versions of a family that a guess is made from. */
+export function versionsFor(unpriced: UnpricedModels): Versions {
+  return unpriced === 'newest' ? 'newest' : 'all';
+}
+
+export type PriceRules = { readonly book: PriceBook; readonly unpriced: UnpricedModels };
+
+/** What is known of a call besides the model that it asks for. */
+export type PricedCall = {
+  /** The model that the answer names. */
+  readonly served?: string | undefined;
+  readonly seller?: Seller | undefined;
+  /** The service tier. It is only logged, if it has no price. */
+  readonly tier?: string | undefined;
+  /** Set if no price may be guessed. */
+  readonly unpriced?: 'deny' | undefined;
+  /** When the call began, by the wall clock. By default now. */
+  readonly wallMs?: number;
+};
+
+/** The most names for which something is remembered or logged. Callers choose the names. */
+const MAX_REMEMBERED = 1_000;
+const MAX_LOGGED = 100;
+
+/** Until an answer has named its model or its cost, an unknown model costs as much as this expensive one. */
+const FOR_UNKNOWN = 'gpt-4';
+
+/** Azure's name for text-embedding-ada-002. */
+const ADA = 'ada';
+
+const ANY_FREE = new Map([[ANY_VARIANT, 0]]);
+const ON_OWN_MACHINES: Price = {
+  ...FREE,
+  unitMicros: { character: ANY_FREE, audioMs: ANY_FREE, image: ANY_FREE },
+};
+
+/** What the book has for one name at one seller. */
+type Entry = {
+  readonly own: DatedPrice | undefined;
+  readonly listed: DatedPrice | undefined;
+  readonly isOnBedrock: boolean;
+  /** Searched only when it is needed; null if there is none. */
+  guess?: DatedPrice | null;
+};
+
+/** What a meter needs of `Prices`. */
+export type PriceSource = Pick<Prices, 'of' | 'wallMs'>;
+
+export class Prices {
+  #rules: PriceRules;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  /** By the name of the seller, or '', and then by model. */
+  readonly #entries = new Map<string, Map<string, Entry>>();
+  /** By upstream, the model that last served each deployment. */
+  readonly #deployments = new WeakMap<Seller, Map<string, string>>();
+  readonly #logged = new Set<string>();
+
+  constructor(rules: PriceRules, clock: Clock, log: Log) {
+    this.#rules = rules;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Replaces the prices, also for the calls that are open. */
+  use(rules: PriceRules): void {
+    this.#rules = rules;
+    this.#entries.clear();
+  }
+
+  /** The `wallMs` of a call that began `agoMs` before now. */
+  wallMs(agoMs = 0): number {
+    return this.#clock.wallMs() - agoMs;
+  }
+
+  /**
+   * The price of the model that served a call, or else of the one that it asked for; undefined if neither has one. The
+   * user's price of either wins over a listed one, and a listed one over a guess. Each guess is logged once.
+   */
+  of(model: string, call: PricedCall = {}): Price | undefined {
+    const { seller, tier, wallMs = this.wallMs() } = call;
+    const served = this.#servedModel(model, call);
+    const asked = this.#entryOf(model, seller);
+    const answered = served === model ? asked : this.#entryOf(served, seller);
+    // Bedrock's answers may name a model as its maker does.
+    const [first, second] =
+      asked.isOnBedrock && !answered.isOnBedrock ? [asked, answered] : [answered, asked];
+    const isFree = seller?.billing === 'time' && seller.paidModels?.test(model) !== true;
+    const price =
+      (first.own ?? second.own)?.at(wallMs) ??
+      (isFree ? ON_OWN_MACHINES : (first.listed?.at(wallMs) ?? second.listed?.at(wallMs))) ??
+      this.#guess(served, call, wallMs) ??
+      this.#guess(model, call, wallMs) ??
+      this.#untilNotified(call, wallMs);
+    if (price !== undefined && seller?.billing !== 'reported' && lacksTier(price, tier))
+      this.#logOnce('a service tier has no price and counts as the standard one', served, tier ?? '');
+    return price;
+  }
+
+  /** Learns the model of a deployment from an answer, and returns the last one that is known. */
+  #servedModel(model: string, { served = model, seller }: PricedCall): string {
+    if (seller?.billing !== 'deployment') return served;
+    const known = this.#deployments.get(seller) ?? new Map<string, string>();
+    this.#deployments.set(seller, known);
+    if (served !== model && served !== '')
+      remember(known, model, served === ADA ? 'text-embedding-ada-002' : served);
+    return known.get(model) ?? model;
+  }
+
+  #entryOf(model: string, seller: Seller | undefined): Entry {
+    const name = seller?.name;
+    const entries =
+      this.#entries.get(name ?? '') ?? remember(this.#entries, name ?? '', new Map<string, Entry>());
+    const known = entries.get(model);
+    if (known !== undefined) return known;
+    const { book } = this.#rules;
+    const isOnBedrock = bedrockNames(model).length > 0;
+    return remember(entries, model, {
+      own: book.own(model, name),
+      listed: book.listed(model, name),
+      isOnBedrock,
+    });
+  }
+
+  #guess(model: string, { seller, unpriced }: PricedCall, wallMs: number): Price | undefined {
+    // Only the response will show which model this is.
+    const isUnread = model === UNREADABLE_MODEL;
+    if ((unpriced ?? this.#rules.unpriced) === 'deny' && !isUnread) return undefined;
+    const { book } = this.#rules;
+    const entry = this.#entryOf(model, seller);
+    if (entry.guess === undefined)
+      entry.guess =
+        (isUnread
+          ? book.dearest(wallMs)
+          : book.guess(model, seller?.name, wallMs, versionsFor(this.#rules.unpriced))) ?? null;
+    const price = entry.guess?.at(wallMs);
+    if (price?.guessedFrom !== undefined && !isUnread)
+      this.#logOnce('a model has no price and counts as another one', model, price.guessedFrom);
+    return price;
+  }
+
+  #untilNotified({ seller, unpriced }: PricedCall, wallMs: number): Price | undefined {
+    const isNotifiedLater = seller?.billing === 'reported' || seller?.billing === 'deployment';
+    if (!isNotifiedLater || (unpriced ?? this.#rules.unpriced) === 'deny') return undefined;
+    const { own, listed } = this.#entryOf(FOR_UNKNOWN, undefined);
+    const dated = own ?? listed;
+    return dated && asGuess(dated, FOR_UNKNOWN).at(wallMs);
+  }
+
+  #logOnce(what: string, name: string, value: string): void {
+    const key = `${name} ${value}`;
+    if (this.#logged.has(key) || this.#logged.size === MAX_LOGGED) return;
+    this.#logged.add(key);
+    this.#log.warn(`${what}: run flyball prices update, or give its price in a price file (docs/prices.md)`, {
+      name,
+      value,
+    });
+  }
+}
+
+function remember<Value>(known: Map<string, Value>, name: string, value: Value): Value {
+  if (known.size >= MAX_REMEMBERED && !known.has(name)) known.clear();
+  known.set(name, value);
+  return value;
+}

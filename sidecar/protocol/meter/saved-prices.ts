@@ -1,0 +1,48 @@
+// The file in a state folder that holds the prices of the last `flyball prices update` or daily fetch.
+
+import { unwatchFile, watchFile } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type PriceUpdate, parsePriceUpdate, unlessOutdated } from '../../../common/prices/price-update.ts';
+import { isMissing, replaceFile } from '../../../common/state-file/replace-file.ts';
+
+const POLL_MS = 1_000;
+
+/** The file of this folder. */
+export function savedPricesFile(folder: string): string {
+  return join(folder, 'price-list.txt');
+}
+
+/**
+ * The newest update in these folders, if it is not older than the built-in prices. A file that cannot be used is passed
+ * to `ignored`. Never rejects.
+ */
+export async function readSavedPrices(
+  folders: readonly string[],
+  ignored: (file: string, error: unknown) => void,
+): Promise<PriceUpdate | undefined> {
+  let newest: PriceUpdate | undefined;
+  for (const file of folders.map(savedPricesFile)) {
+    try {
+      const update = parsePriceUpdate(await readFile(file, 'utf8'));
+      if (update.takenMs > (newest?.takenMs ?? 0)) newest = update;
+    } catch (error) {
+      if (!isMissing(error)) ignored(file, error);
+    }
+  }
+  return unlessOutdated(newest);
+}
+
+/** Rejects with the system's error. If two processes save at once, one of them may fail. */
+export function savePrices(folder: string, { text }: PriceUpdate): Promise<void> {
+  return replaceFile(savedPricesFile(folder), text);
+}
+
+/** Calls `changed` within a second after a file of these folders has. Returns a function that ends it. */
+export function watchSavedPrices(folders: readonly string[], changed: () => void): () => void {
+  const files = folders.map(savedPricesFile);
+  for (const file of files) watchFile(file, { interval: POLL_MS, persistent: false }, changed);
+  return () => {
+    for (const file of files) unwatchFile(file, changed);
+  };
+}

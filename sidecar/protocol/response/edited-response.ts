@@ -1,0 +1,194 @@
+// A response whose messages are edited on their way to the caller. A message is the whole body, or the data of one event.
+
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+import type { ResponseHead } from '../../transport/http1/head.ts';
+import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
+import { toCoding } from '../content-encoding.ts';
+
+/**
+ * Errors, the sidecar's own denials, compressed bodies and messages over `maxBytes` pass unchanged. Field names are in
+ * lower case.
+ */
+export class EditedResponse implements ResponseWriter {
+  readonly #response: ResponseWriter;
+  readonly #edit: MessageEdit;
+  readonly #maxBytes: number;
+  readonly #mends: number | undefined;
+  #stream: MessageStream | undefined;
+  /** The head of a JSON body waits until its length is known. */
+  #head: (Omit<ResponseHead, 'reason'> & { readonly reason: string | undefined }) | undefined;
+
+  /** An error with the status `mends` is edited too. If that changes its JSON body, its status becomes 200. */
+  constructor(response: ResponseWriter, edit: MessageEdit, maxBytes: number, mends?: number) {
+    this.#response = response;
+    this.#edit = (message) => {
+      const edited = edit(message);
+      if (edited !== message && this.#head !== undefined && this.#head.status === mends)
+        this.#head = { ...this.#head, status: 200, reason: undefined };
+      return edited;
+    };
+    this.#mends = mends;
+    this.#maxBytes = maxBytes;
+  }
+
+  get keepsAlive(): boolean {
+    return this.#response.keepsAlive;
+  }
+
+  set keepsAlive(keepsAlive: boolean) {
+    this.#response.keepsAlive = keepsAlive;
+  }
+
+  get hasBegun(): boolean {
+    return this.#head !== undefined || this.#response.hasBegun;
+  }
+
+  get isBehind(): boolean {
+    return this.#response.isBehind;
+  }
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    const isOurs = fieldValue(fields, 'flyball-origin') === 'flyball';
+    const isEdited = status === 200 || status === this.#mends;
+    if (!isEdited || isOurs || toCoding(fieldValue(fields, 'content-encoding') ?? '') !== 'identity') {
+      this.#response.begin(status, fields, reason);
+      return;
+    }
+    const isEvents = isEventStream(fields);
+    this.#stream = new MessageStream(isEvents ? 'events' : 'json', this.#edit, this.#maxBytes);
+    if (isEvents)
+      this.#response.begin(
+        status,
+        fields.filter((_, at) => !isOfLength(fields, at)),
+        reason,
+      );
+    else this.#head = { status, fields, reason };
+  }
+
+  write(data: Buffer): void {
+    const out = this.#stream?.push(data) ?? data;
+    if (out.length === 0) return;
+    this.#sendHead(undefined);
+    this.#response.write(out);
+  }
+
+  end(data: Buffer, trailers?: Fields): void {
+    const stream = this.#stream;
+    const out = stream === undefined ? data : Buffer.concat([stream.push(data), stream.flush()]);
+    this.#sendHead(String(out.length));
+    this.#response.end(out, trailers);
+  }
+
+  /** Sends the delayed head. `length` replaces the declared content-length. */
+  #sendHead(length: string | undefined): void {
+    if (this.#head === undefined) return;
+    const { status, fields, reason } = this.#head;
+    this.#head = undefined;
+    const sent = fields.map((text, at) => (at % 2 === 1 && isOfLength(fields, at) ? (length ?? text) : text));
+    this.#response.begin(status, sent, reason);
+  }
+
+  on(...listening: Parameters<ResponseWriter['on']>): void {
+    this.#response.on(...listening);
+  }
+
+  inform(status: number, fields: Fields): void {
+    this.#response.inform(status, fields);
+  }
+
+  flushHead(): void {
+    this.#response.flushHead();
+  }
+
+  destroy(): void {
+    this.#response.destroy();
+  }
+}
+
+function isOfLength(fields: Fields, at: number): boolean {
+  return fields[at - (at % 2)] === 'content-length';
+}
+
+/** Edits a message or batch, which may be any bytes. Returns the same buffer to leave it unchanged. */
+export type MessageEdit = (message: Buffer) => Buffer;
+
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const DATA_LINE = /^((?:\xef\xbb\xbf)?data: ?)(.*)(\r\n|\r|\n|$)/gm;
+
+/**
+ * Buffers one message until it is complete; a message over `maxBytes` passes unparsed. Unedited bytes are passed on
+ * unchanged, however they were split into chunks. Unlike `SseEvents` it keeps all fields of an event, because clients
+ * resume by its id.
+ */
+export class MessageStream {
+  readonly #isEvents: boolean;
+  readonly #edit: MessageEdit;
+  readonly #maxBytes: number;
+  #held: Buffer[] = [];
+  /** The size of the current message so far, buffered or not. */
+  #bytes = 0;
+  #previous = LINE_FEED;
+
+  constructor(form: 'json' | 'events', edit: MessageEdit, maxBytes: number) {
+    this.#isEvents = form === 'events';
+    this.#edit = edit;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Returns what can be sent on; it may be empty. */
+  push(chunk: Buffer): Buffer {
+    const out: Buffer[] = [];
+    let from = 0;
+    for (let at = 0; this.#isEvents && at < chunk.length; at++) {
+      if (!this.#endsEvent(chunk[at] ?? 0, this.#bytes === 0 && at === from)) continue;
+      this.#hold(chunk.subarray(from, at + 1));
+      out.push(this.flush());
+      from = at + 1;
+    }
+    this.#hold(chunk.subarray(from));
+    return Buffer.concat(this.#bytes > this.#maxBytes ? [...out, ...this.#held.splice(0)] : out);
+  }
+
+  /** Returns the buffered bytes as a complete message. Call this at the end of the body. */
+  flush(): Buffer {
+    const whole = Buffer.concat(this.#held);
+    const isUnread = this.#bytes > this.#maxBytes;
+    this.#held = [];
+    this.#bytes = 0;
+    if (isUnread) return whole;
+    return this.#isEvents ? editEvent(whole, this.#edit) : this.#edit(whole);
+  }
+
+  #hold(piece: Buffer): void {
+    if (piece.length > 0) this.#held.push(piece);
+    this.#bytes += piece.length;
+  }
+
+  #endsEvent(byte: number, isFirst: boolean): boolean {
+    const previous = this.#previous;
+    this.#previous = byte;
+    // An event ends at the CR of its empty line. Clients wait for the following LF, so that is not buffered.
+    if (byte === LINE_FEED) return previous === LINE_FEED || isFirst;
+    return byte === CARRIAGE_RETURN && (previous === LINE_FEED || previous === CARRIAGE_RETURN);
+  }
+}
+
+function editEvent(event: Buffer, edit: MessageEdit): Buffer {
+  const text = event.toString('latin1');
+  const lines = Array.from(text.matchAll(DATA_LINE), ([, , value]) => value);
+  if (lines.length === 0) return event;
+  const data = Buffer.from(lines.join('\n'), 'latin1');
+  const edited = edit(data);
+  if (edited === data) return event;
+  // A line break in JSON is white space, so the first line of data can take all of it.
+  const values = [edited.toString('latin1').replaceAll('\n', ' ')];
+  return Buffer.from(
+    text.replace(DATA_LINE, (_, field: string, __, end: string) => field + (values.pop() ?? '') + end),
+    'latin1',
+  );
+}
+
+export function isEventStream(fields: Fields): boolean {
+  return /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
+}

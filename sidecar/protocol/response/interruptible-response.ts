@@ -1,0 +1,180 @@
+// A response that the sidecar can end before the upstream does, with an error that the client can parse.
+
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
+import { toExceptionFrame } from '../bedrock/denial-response.ts';
+import { EVENT_STREAM_TYPE } from '../bedrock/event-stream/frame.ts';
+import { FrameCursor } from '../bedrock/event-stream/frame-cursor.ts';
+import { toCoding } from '../content-encoding.ts';
+import type { HttpResponse } from '../protocol.ts';
+import { isStreamType } from '../stream-type.ts';
+import { sendResponse } from './send-response.ts';
+
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+
+/** Line feeds that end an event. */
+const EVENT_END = 2;
+
+/** A stream with one event on each line. */
+const JSON_LINES = /^application\/x-ndjson/i;
+
+/** How long to wait for the rest of a partly sent event. */
+const REST_OF_EVENT_MS = 250;
+
+/** What the client gets: `answer` if no response has started, or `event` at the end of server-sent events. */
+export type Interruption = { readonly answer: HttpResponse; readonly event: string };
+
+type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
+
+/** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
+export class InterruptibleResponse implements ResponseWriter {
+  readonly #out: ResponseWriter;
+  /** Undefined before the head. */
+  #fields: Fields | undefined;
+  /** The number of line feeds at the end of the written bytes, ignoring carriage returns. */
+  #lineFeeds = EVENT_END;
+  /** Undefined unless the response is a binary event stream of Amazon. */
+  #frames: FrameCursor | undefined;
+  /** The number of line feeds that end an event of this response. */
+  #eventEnd = EVENT_END;
+  #closing: Closing | undefined;
+  #isOver = false;
+
+  constructor(out: ResponseWriter) {
+    this.#out = out;
+  }
+
+  get keepsAlive(): boolean {
+    return this.#out.keepsAlive;
+  }
+
+  set keepsAlive(keepsAlive: boolean) {
+    this.#out.keepsAlive = keepsAlive;
+  }
+
+  get hasBegun(): boolean {
+    return this.#out.hasBegun;
+  }
+
+  get isBehind(): boolean {
+    return this.#out.isBehind;
+  }
+
+  /** True if the response has not ended and is not being interrupted. */
+  get isOpen(): boolean {
+    return !this.#isOver && this.#closing === undefined;
+  }
+
+  /**
+   * Ends an open response. Sends `answer` if the response has not started. In an event stream, sends `event` after the
+   * current event. Otherwise, or if the current event does not end in time, destroys the response. Calls `ended` once,
+   * never from within a write.
+   */
+  interrupt({ answer, event }: Interruption, ended: () => void): void {
+    if (this.#fields !== undefined && isEventStream(this.#fields)) {
+      if (JSON_LINES.test(fieldValue(this.#fields, 'content-type') ?? '')) this.#eventEnd = 1;
+      const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
+      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(answer.body);
+      this.#closing = { event: last, timer, ended };
+      this.#closeBehind(Buffer.alloc(0));
+      return;
+    }
+    this.#isOver = true;
+    if (this.#fields === undefined) sendResponse(this.#out, answer);
+    else this.#out.destroy();
+    ended();
+  }
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    if (this.#isOver) return;
+    this.#fields = fields;
+    if (fieldValue(fields, 'content-type') === EVENT_STREAM_TYPE) this.#frames = new FrameCursor();
+    this.#out.begin(status, fields, reason);
+  }
+
+  write(data: Buffer): void {
+    if (this.#isOver) return;
+    if (this.#closing !== undefined) {
+      this.#closeBehind(data);
+      return;
+    }
+    if (this.#frames === undefined) this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data);
+    else this.#frames.pass(data);
+    this.#out.write(data);
+  }
+
+  end(data: Buffer, trailers?: Fields): void {
+    if (this.#closing !== undefined) {
+      this.write(data);
+      if (!this.#isOver) this.destroy();
+    } else if (!this.#isOver) {
+      this.#isOver = true;
+      this.#out.end(data, trailers);
+    }
+  }
+
+  destroy(): void {
+    this.#out.destroy();
+    this.#finish();
+  }
+
+  on(...listening: Parameters<ResponseWriter['on']>): void {
+    this.#out.on(...listening);
+  }
+
+  inform(status: number, fields: Fields): void {
+    this.#out.inform(status, fields);
+  }
+
+  flushHead(): void {
+    this.#out.flushHead();
+  }
+
+  /** Writes the bytes that belong to the current event. When that event is complete, ends with the error event. */
+  #closeBehind(data: Buffer): void {
+    const end = this.#endOfEvent(data);
+    const rest = end < 0 ? data : data.subarray(0, end);
+    if (rest.length > 0) this.#out.write(rest);
+    if (end < 0) return;
+    // A separate chunk, because Google's JavaScript client detects an error only there.
+    this.#out.end(this.#closing?.event ?? Buffer.alloc(0));
+    this.#finish();
+  }
+
+  /** Consumes `data` up to the end of the current event. Returns that offset; -1 if the event goes on. */
+  #endOfEvent(data: Buffer): number {
+    if (this.#frames !== undefined) return this.#frames.isBetweenFrames ? 0 : this.#frames.next(data, 0);
+    let end = 0;
+    for (; end < data.length && this.#lineFeeds < this.#eventEnd; end++)
+      this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
+    return this.#lineFeeds < this.#eventEnd ? -1 : end;
+  }
+
+  #finish(): void {
+    const closing = this.#isOver ? undefined : this.#closing;
+    this.#isOver = true;
+    if (closing === undefined) return;
+    clearTimeout(closing.timer);
+    queueMicrotask(closing.ended);
+  }
+}
+
+/** Whether this is an event stream to which an event can be appended. */
+function isEventStream(fields: Fields): boolean {
+  return (
+    isStreamType(fieldValue(fields, 'content-type') ?? '') &&
+    toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
+    fieldValue(fields, 'content-length') === undefined
+  );
+}
+
+/** The number of trailing line feeds after `data` is written, at most `EVENT_END`. */
+function lineFeedsBehind(before: number, data: Buffer): number {
+  let count = 0;
+  for (let at = data.length - 1; at >= 0 && count < EVENT_END; at--) {
+    if (data[at] === LINE_FEED) count += 1;
+    else if (data[at] !== CARRIAGE_RETURN) return count;
+  }
+  return Math.min(EVENT_END, count + before);
+}

@@ -1,0 +1,136 @@
+// Sets up the part of a sidecar that decides: the governor, the admission steps and the policy watch.
+
+import { planPayerPolicies } from '../../core/policy/delegated-rules.ts';
+import { planStops } from '../../core/policy/plan.ts';
+import { planInSteps } from '../../core/policy/plan-in-steps.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import type { Priorities } from '../../core/policy/priority.ts';
+import { planAnomaly } from '../../core/runaways/anomaly-plan.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
+import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../../runtime/lifecycle.ts';
+import type { Log } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { Steps } from '../../runtime/slices.ts';
+import { StepQueue } from '../../runtime/step-queue.ts';
+import { Governor } from '../call/governor.ts';
+import { observeGovernor } from '../call/governor-metrics.ts';
+import type { Metrics } from '../call/metrics.ts';
+import type { ControlPlane, ControlPlaneOptions } from '../control/control-plane.ts';
+import { lockState } from '../control/state/state-lock.ts';
+import { openNotices } from '../observe/notices/open-notices.ts';
+import { PolicyEdits } from '../observe/views/policy-edits.ts';
+import { agentLabels } from '../settings/agent-labels.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
+import { OwnBudgets } from '../state/own-budgets.ts';
+import type { PersistentUsage } from '../state/persistent-usage.ts';
+import { reportAdaptations } from '../steps/adaptive/adaptation-report.ts';
+import { openApprovals } from '../steps/approvals/open-approvals.ts';
+import { RunawayWatch } from '../steps/runaways/runaway-watch.ts';
+import { createSteps } from '../steps/steps.ts';
+import { StopSources } from '../steps/stops/stop-sources.ts';
+import { DECIDER_BOUNDS } from './bounds.ts';
+import type { SidecarParts } from './sidecar-parts.ts';
+
+/** Creates the governor, with this machine's stops and the control plane client. It has no policies yet. */
+export async function openGovernor(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  {
+    clock,
+    lifecycle,
+    metrics,
+    saved,
+  }: ProcessContext & { readonly metrics: Metrics; readonly saved: PersistentUsage },
+) {
+  const stopsChanged = (all: readonly StopAction[]): void => stops.setActions('control', all);
+  const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
+  const governor = new Governor(DECIDER_BOUNDS, clock, { ...saved, shared: control?.limits });
+  lifecycle.onStop('governor', () => governor.close(), 0);
+  reportAdaptations(governor, metrics, parts.log);
+  const stops = new StopSources(governor.active, clock, parts, control);
+  await stops.watchMachine(lifecycle);
+  const reported = openNotices(settings, parts, { clock, lifecycle, metrics, governor, stops, control });
+  const runaways = new RunawayWatch({
+    clock,
+    metrics,
+    active: governor.active,
+    stops,
+    reported,
+    onEvent: parts.onEvent,
+  });
+  observeGovernor(metrics, governor, runaways.held);
+  const budgets = new OwnBudgets({ ...parts, governor, kept: saved, metrics });
+  const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
+  const edits = new PolicyEdits(clock);
+  const steps = createSteps({ governor, clock, runaways, parked });
+  return { governor, control, stops, steps, runaways, keeper, metrics, budgets, edits };
+}
+
+/** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */
+async function openControl(
+  settings: SidecarSettings,
+  { workload, version, log }: SidecarParts,
+  { clock, lifecycle }: ProcessContext,
+  callbacks: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
+): Promise<ControlPlane | undefined> {
+  const { control, state } = settings;
+  if (control === undefined) return undefined;
+  if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
+  // The gRPC library takes memory, so it is loaded only when needed.
+  const { ControlPlane } = await import('../control/control-plane.ts');
+  const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...callbacks });
+  lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);
+  return plane;
+}
+
+/** Activates the first policies, and then every later valid version of them. */
+export async function watchPolicies(
+  settings: SidecarSettings,
+  { source, onEvent, log }: SidecarParts,
+  targets: {
+    readonly governor: Governor;
+    readonly metrics: Metrics;
+    readonly lifecycle: Lifecycle;
+    readonly control: ControlPlane | undefined;
+    readonly saved: PersistentUsage;
+    readonly edits: PolicyEdits;
+  },
+): Promise<void> {
+  const { governor, metrics, lifecycle, control, saved } = targets;
+  const agent = agentLabels(settings);
+  const reach = control === undefined ? 'process' : 'cluster';
+  /** Calls are decided under the old policies until the last step. A change of files is the next revision. */
+  function* take(load: PolicyLoad, published?: number): Steps {
+    const before = governor.active.policies;
+    const revision = published ?? before.revision + 1;
+    if (load.kind === 'loaded') {
+      const payerPolicies = control && planPayerPolicies(load.policies, agent, revision);
+      const stops = planStops(load.policies, agent, revision, reach);
+      const anomaly = planAnomaly(load.policies, agent, revision, reach);
+      const planned = yield* planInSteps(load.policies, agent, revision, reach);
+      saved.prepare(planned.rules, before.revision === 0);
+      governor.apply({ ...planned, stops, anomaly, payerPolicies });
+      targets.edits.take(load, revision);
+      logPriorities(log, before.priorities, governor.active.policies.priorities);
+    }
+    if (load.kind === 'broken' || load.unread !== undefined) metrics.policyLoadFailures.at({}).add(1);
+    onEvent({ kind: 'policies-changed', load, revision: governor.active.policies.revision });
+  }
+  if (control !== undefined) {
+    await control.start(governor, take);
+    return;
+  }
+  if (source === undefined) throw new Error('a sidecar without policies and without a control plane');
+  const first = await source.load();
+  const changes = new StepQueue();
+  await changes.run(take(first));
+  if (first.kind === 'broken') throw new Problem('INVALID', 'the policies are not valid');
+  source.watch((load) => void changes.run(take(load)));
+  lifecycle.onStop('policy changes', () => changes.close(), 0);
+  lifecycle.onStop('policy source', () => source.close(), 0);
+}
+
+function logPriorities(log: Log, before: Priorities, { namespace, cluster }: Priorities): void {
+  if (namespace === before.namespace && cluster === before.cluster) return;
+  log.info('priority changed', { priority: namespace, clusterPriority: cluster });
+}

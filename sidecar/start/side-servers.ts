@@ -1,0 +1,128 @@
+// Starts the servers of a sidecar: its ports for HTTP, the gRPC API, the page, and the health server.
+
+import { resolve } from 'node:path';
+import { createHealthServer } from '../../runtime/health-server.ts';
+import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../../runtime/lifecycle.ts';
+import { Problem } from '../../runtime/problem.ts';
+import type { Telemetry } from '../../runtime/telemetry.ts';
+import type { Governor } from '../call/governor.ts';
+import type { ControlPlane } from '../control/control-plane.ts';
+import type { Others } from '../front-ends/capture/capture-port.ts';
+import type { Captured } from '../front-ends/capture/captured.ts';
+import type { GrpcContext } from '../front-ends/grpc/grpc-context.ts';
+import type { HttpProxy } from '../front-ends/http/http-proxy.ts';
+import type { CallRecords } from '../observe/records/call-records.ts';
+import type { OwnPageOptions, OwnPageParts } from '../observe/views/own-page.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
+import type { PersistentUsage } from '../state/persistent-usage.ts';
+import { takeOverAfter } from '../transport/http1/socket-reads.ts';
+import type { UpstreamTable } from '../upstream/upstream-table.ts';
+import { type AdminStores, createSidecarAdmin } from './sidecar-admin.ts';
+import type { SidecarParts } from './sidecar-parts.ts';
+
+/** Opens the HTTP port, and the port for captured connections if that is wanted. Its code is loaded only then. */
+export async function serveCalls(
+  settings: Pick<SidecarSettings, 'port' | 'grace' | 'forwardProxy' | 'podState' | 'podCapture'>,
+  { capture, log }: Pick<SidecarParts, 'capture' | 'log'>,
+  { clock, lifecycle }: ProcessContext,
+  { proxy, table }: { readonly proxy: HttpProxy; readonly table: UpstreamTable },
+): Promise<{ readonly port: number; readonly captured: Captured | undefined }> {
+  let captured: (Captured & { close(): Promise<void> }) | undefined;
+  // It stops after the HTTP port, which drains the captured calls too.
+  lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
+  const port = await proxy.listen('127.0.0.1', settings.port);
+  lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
+  const context = { table, proxy, ownProxy, clock, log };
+  const { podState: stateFolder, podCapture: mode } = settings;
+  if (stateFolder !== undefined && mode !== undefined) {
+    const { openPodCapture } = await import('../front-ends/capture/pod-capture.ts');
+    captured = await openPodCapture({ mode, stateFolder }, context);
+  } else if (capture !== undefined) {
+    const { openCapture } = await import('../front-ends/capture/open-capture.ts');
+    captured = await openCapture(capture, context);
+  }
+  return { port, captured };
+}
+
+/** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
+export async function serveGrpc(
+  { grpcPort, grpcSocket, grace }: Pick<SidecarSettings, 'grpcPort' | 'grpcSocket' | 'grace'>,
+  lifecycle: Lifecycle,
+  context: GrpcContext,
+): Promise<{ readonly target: string; openCalls(): number } | undefined> {
+  if (grpcPort === undefined && grpcSocket === undefined) return undefined;
+  const { GrpcServer } = await import('../front-ends/grpc/grpc-server.ts');
+  const server = new GrpcServer(context);
+  lifecycle.onStop('grpc server', () => server.close(grace), grace + CLOSE_GRACE_MS);
+  const socket = grpcSocket === undefined ? undefined : resolve(grpcSocket);
+  const port = await server.listen({ port: grpcPort, socket });
+  const target = socket === undefined ? `127.0.0.1:${port}` : `unix:${socket}`;
+  return { target, openCalls: () => server.openCalls };
+}
+
+/** Serves the page and resolves to its port. The page's code is loaded only now. */
+export async function servePage(
+  options: OwnPageOptions,
+  lifecycle: Lifecycle,
+  {
+    records,
+    proxy,
+    ...page
+  }: AdminStores &
+    Omit<OwnPageParts, 'admin' | 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
+): Promise<number> {
+  const { history } = records;
+  if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
+  const { serveOwnPage } = await import('../observe/views/own-page.ts');
+  const server = await serveOwnPage(options, {
+    ...page,
+    admin: createSidecarAdmin(page, history),
+    history,
+    activity: () => records.activity(proxy.openByAgent()),
+  });
+  lifecycle.onStop('page', () => server.close(0), CLOSE_GRACE_MS);
+  return server.port;
+}
+
+export async function serveHealth(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  { clock, lifecycle }: ProcessContext,
+  {
+    proxy,
+    governor,
+    saved,
+    telemetry,
+    control,
+  }: {
+    proxy: HttpProxy;
+    governor: Governor;
+    saved: PersistentUsage;
+    telemetry: Telemetry;
+    control: ControlPlane | undefined;
+  },
+): Promise<number> {
+  const health = await createHealthServer({
+    host: settings.healthHost,
+    port: settings.healthPort,
+    clock,
+    // A pod that is not ready is removed from its Services, which also cuts off agent routes that call no model. So the
+    // sidecar is ready once it has policies. All other checks are only reported.
+    readiness: () => [
+      proxy.isTakingCalls
+        ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
+        : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
+      governor.active.policies.revision > 0
+        ? { name: 'policies', ok: true, detail: `Revision ${governor.active.policies.revision} is active.` }
+        : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
+      ...saved.checks,
+      ...(control?.checks ?? []),
+    ],
+    scrape: () => telemetry.scrape(),
+    onError: (error) => parts.log.warn('health server', { error }),
+  });
+  lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
+  return health.port;
+}

@@ -1,0 +1,54 @@
+// What people do at one `flyball run` or `serve`.
+
+import { type Admin, type AdminAction, adminRoutes } from '../../admin/admin.ts';
+import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
+import type { HistoryReader } from '../../core/history/usage-history.ts';
+import type { PersonRoutes } from '../front-ends/http/person-routes.ts';
+import type { Confirmation } from '../identity/confirmation.ts';
+import type { OwnBudgets } from '../state/own-budgets.ts';
+import type { StopSources } from '../steps/stops/stop-sources.ts';
+
+/** Commands read and write these in the state folder. Only the web page calls them at a sidecar. */
+const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetHistory'];
+
+/** A control plane stores these, if there is one. */
+const AT_CONTROL_PLANE: readonly AdminAction[] = ['approvals', 'approvalHistory', 'answer', 'usage'];
+
+export type AdminStores = {
+  readonly stops: StopSources;
+  readonly keeper: ApprovalKeeper;
+  readonly budgets: OwnBudgets;
+};
+
+/** `history` is undefined under a control plane. Methods reject with a Problem or the system's error. */
+export function createSidecarAdmin(
+  { stops, keeper, budgets }: AdminStores,
+  history: HistoryReader | undefined,
+): Admin {
+  return {
+    stops: () => stops.listGuarded(),
+    stopHistory: async () => stops.machineActs,
+    stop: (action) => stops.actConfirmed(action).then(() => ({ outcome: 'done' })),
+    resume: async (action) => {
+      stops.liftGuarded(action);
+      return { outcome: 'done' };
+    },
+    approvals: () => keeper.list(),
+    approvalHistory: () => keeper.history(),
+    answer: (answer, isOnlyFirst) => keeper.answer(answer, isOnlyFirst),
+    findBudgets: async (search) => budgets.find(search),
+    budgetHistory: async () => budgets.history(),
+    changeBudget: async (action) => budgets.act(action),
+    usage: async (query) => history?.query(query) ?? [],
+  };
+}
+
+/** The routes for the person at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
+export function toPersonRoutes(
+  stores: AdminStores,
+  history: HistoryReader | undefined,
+  confirmation: Confirmation | undefined,
+): PersonRoutes | undefined {
+  const omitted = [...IN_STATE_FOLDER, ...(history === undefined ? AT_CONTROL_PLANE : [])];
+  return confirmation && { confirmation, ...adminRoutes(createSidecarAdmin(stores, history), omitted) };
+}

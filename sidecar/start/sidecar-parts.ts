@@ -1,0 +1,34 @@
+// What a sidecar is started with.
+
+import type { PolicySource } from '../../core/policy/policy-source.ts';
+import type { HostProgram } from '../call/host-program.ts';
+import type { CaptureWish } from '../front-ends/capture/captured.ts';
+import type { AgentRoster } from '../identity/agent-roster.ts';
+import type { UserTokens } from '../identity/user-tokens.ts';
+import type { UsageTotals } from '../observe/records/usage-totals.ts';
+import type { BudgetFolder } from '../state/persistent-usage.ts';
+
+/** Everything that a sidecar needs besides its settings. */
+export type SidecarParts = HostProgram & {
+  /** The source of policies. Undefined if they come from a control plane. */
+  readonly source: PolicySource | undefined;
+  /** Whether a policy has the name of this agent. Left out under a control plane. */
+  readonly namesAgent?: ((agent: string) => boolean) | undefined;
+  /** The URLs of the built-in upstreams, by name. Settings may replace them. */
+  readonly upstreams: ReadonlyMap<string, URL>;
+  /**
+   * The folder of the budgets that all `flyball run` processes of this user share, unless the setting `state` is given.
+   * Undefined: budgets are not saved.
+   */
+  readonly budgets?: BudgetFolder | undefined;
+  /** Undefined: nothing is captured. */
+  readonly capture?: CaptureWish | undefined;
+  /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */
+  readonly team?:
+    | {
+        readonly totals: UsageTotals;
+        readonly roster: AgentRoster;
+        extendTokens(tokens: UserTokens): UserTokens;
+      }
+    | undefined;
+};

@@ -1,0 +1,246 @@
+// Assembles and starts one sidecar: policies, governor, proxy, records and servers.
+
+import { resolve } from 'node:path';
+import { type Clock, createClock } from '../../runtime/clock.ts';
+import { watchClock } from '../../runtime/clock-watch.ts';
+import { observeProcess } from '../../runtime/instruments.ts';
+import {
+  CLOSE_GRACE_MS,
+  createLifecycle,
+  type Lifecycle,
+  type ProcessContext,
+} from '../../runtime/lifecycle.ts';
+import { createTelemetry, type Telemetry } from '../../runtime/telemetry.ts';
+import { createDecisionIds } from '../call/decision-id.ts';
+import { createMetrics, type Metrics } from '../call/metrics.ts';
+import type { Captured } from '../front-ends/capture/captured.ts';
+import type { GrpcContext } from '../front-ends/grpc/grpc-context.ts';
+import { HttpProxy } from '../front-ends/http/http-proxy.ts';
+import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
+import { AgentRoster } from '../identity/agent-roster.ts';
+import { openBypassWatch } from '../observe/bypass/open-bypass-watch.ts';
+import { openOtlp } from '../observe/otlp/open-otlp.ts';
+import type { CallObservation, OtlpContext } from '../observe/otlp/otlp-context.ts';
+import { openCallRecords } from '../observe/records/call-records.ts';
+import type { LogEntry } from '../observe/records/decision-log.ts';
+import type { UsageRow } from '../observe/records/usage-totals.ts';
+import type { LimitsView, ViewQuery } from '../observe/views/limits-view.ts';
+import type { OwnPageOptions } from '../observe/views/own-page.ts';
+import { createOwnViews } from '../observe/views/own-views.ts';
+import { createModelMeter } from '../protocol/meter/model-meter.ts';
+import { ToolMeter } from '../protocol/meter/tool-meter.ts';
+import { watchClusterSettings } from '../settings/cluster-settings.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
+import { openPersistentUsage } from '../state/persistent-usage.ts';
+import { RecordStore } from '../steps/model-tools/record-store.ts';
+import { openUpstreams } from '../upstream/upstream-table.ts';
+import { openGovernor, watchPolicies } from './open-governor.ts';
+import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
+import { toPersonRoutes } from './sidecar-admin.ts';
+import type { SidecarParts } from './sidecar-parts.ts';
+import { openTools } from './tool-protocols.ts';
+
+/** A running sidecar. */
+export type Sidecar = {
+  readonly port: number;
+  readonly healthPort: number;
+  /** The target of the gRPC API, in the form that gRPC libraries take. Undefined if the API is off. */
+  readonly grpcTarget: string | undefined;
+  /** Undefined unless calls are captured. */
+  readonly captured: Captured | undefined;
+  /** Calls in progress: being read, held, or waiting for the end of their response. */
+  readonly openCalls: number;
+  /** The usage so far, by agent, upstream and model or tool. */
+  usage(): readonly UsageRow[];
+  limits(query: ViewQuery): LimitsView;
+  /** One of the last 10,000 decisions, and how its call ended. */
+  decision(id: string): LogEntry | undefined;
+  /**
+   * Serves the page until the sidecar closes, and resolves to its port. Rejects with a Problem, always so under a
+   * control plane.
+   */
+  servePage(options: OwnPageOptions): Promise<number>;
+  /** Opens the decision log by its name again, after a rotation. No line is lost. Never throws. */
+  reopenLog(): void;
+  /** Drains open calls within the grace period of its settings, and flushes all records. */
+  close(): Promise<void>;
+};
+
+/**
+ * Starts a sidecar with the current policies of its source. Throws a Problem (INVALID) if they are invalid or a file
+ * cannot be read. Throws the system's error if a port is in use.
+ */
+export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
+  const clock = createClock();
+  const lifecycle = createLifecycle(clock);
+  lifecycle.onStop('clock', watchClock(clock, parts.log), 0);
+  try {
+    return await start(settings, parts, { clock, lifecycle });
+  } catch (error) {
+    await lifecycle.stop(CLOSE_GRACE_MS);
+    throw error;
+  }
+}
+
+async function start(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  { clock, lifecycle }: ProcessContext,
+): Promise<Sidecar> {
+  const { metrics, telemetry } = createMetricsFor(clock);
+  const context = { clock, lifecycle, metrics, log: parts.log };
+  const bypass = openBypassWatch(settings, parts, context);
+  const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
+  const governed = await openGovernor(settings, parts, { ...context, saved });
+  const { governor, control } = governed;
+  const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
+  const records = openCallRecords({
+    clock,
+    lifecycle,
+    governor,
+    metrics,
+    closeGraceMs: CLOSE_GRACE_MS,
+    ...toRecordOptions(settings, parts),
+    allowed: (call) => governed.runaways.allowed(call),
+  });
+  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, saved });
+  const { table, forward } = await openDestinations(settings, parts, lifecycle);
+  const { upstreams, providers } = table;
+  const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
+  const own = createOwnViews({
+    version: parts.version,
+    governor,
+    workload: parts.workload,
+    clock,
+    upstreams,
+    usage: records.usage,
+    decision: records.decision,
+    isForwardProxy: settings.forwardProxy,
+    hasHistory: (parts.confirmation && records.history) !== undefined,
+    namesAgent: parts.namesAgent,
+    lastMinute: records.lastMinute,
+    openByAgent: () => proxy.openByAgent(),
+  });
+  const proxy = new HttpProxy({
+    ...shared,
+    meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
+    prices,
+    upstreams,
+    providers,
+    forward,
+    log: parts.log,
+    own,
+    userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
+    maxBodyBytes: settings.maxBody,
+    signing: settings,
+    clientSeen: bypass?.clientSeen,
+    person: toPersonRoutes(governed, records.history, parts.confirmation),
+    withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
+    ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
+    headersTimeoutMs: settings.headersTimeout,
+    requestTimeoutMs: settings.requestTimeout,
+    openSockets: settings.websockets === 'on' ? openSockets : undefined,
+  });
+  governor.active.onChange(() => proxy.interruptStopped());
+  const activity = () => records.activity(proxy.openByAgent());
+  control?.usage.start({ sums: records.sums, activity });
+  // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
+  const watched = { ...governed, proxy, saved, telemetry };
+  const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
+  await bypass?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
+  const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
+  forward?.checkNextHop(port);
+  const { standings } = own;
+  const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
+  return {
+    port,
+    captured,
+    healthPort,
+    grpcTarget: grpc?.target,
+    reopenLog: records.reopenLog,
+    get openCalls() {
+      return proxy.openCalls + (grpc?.openCalls() ?? 0);
+    },
+    usage: records.usage,
+    limits: own.limits,
+    decision: records.decision,
+    servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
+    close: () => stop(settings, parts, lifecycle),
+  };
+}
+
+/** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
+async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
+  const table = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
+  if (!settings.forwardProxy) return { table, forward: undefined };
+  const forward = new (await import('../front-ends/forward-proxy/forward-proxy.ts')).ForwardProxy(table);
+  lifecycle.onStop('forward proxy', () => forward.close(), CLOSE_GRACE_MS);
+  return { table, forward };
+}
+
+/** Loaded on first use: most sidecars never see a WebSocket. */
+const openSockets: OpenSockets = async (context, start) =>
+  new (await import('../front-ends/websocket/sockets.ts')).Sockets(context, start);
+
+async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
+  for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))
+    log.error('stop failed', { name, error });
+}
+
+/** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */
+function usageFolder(
+  { control, state }: SidecarSettings,
+  { budgets }: SidecarParts,
+): Parameters<typeof openPersistentUsage>[0] {
+  return control === undefined ? (state ?? budgets) : undefined;
+}
+
+/** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
+function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
+  const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
+  const totals = parts.team?.totals;
+  return { decisionLog, historyStorage, totals, namespace: parts.workload.tenant, onEvent: parts.onEvent };
+}
+
+/**
+ * The folder for records of withheld tool calls. `flyball run` saves them because a later run may resume the session.
+ */
+function withheldFolder({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
+  const folder = state ?? budgets?.path;
+  return folder === undefined ? undefined : resolve(folder, 'withheld');
+}
+
+/** The dependencies that the HTTP proxy and the gRPC API share. */
+type SharedForCalls = Pick<
+  GrpcContext,
+  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'steps'
+> &
+  CallObservation;
+
+async function shareForCalls(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  given: OtlpContext & Pick<GrpcContext, 'steps'>,
+): Promise<SharedForCalls> {
+  const { governor, clock, steps } = given;
+  const { workload } = parts;
+  const ids = createDecisionIds(clock.wallMs());
+  return {
+    governor,
+    clock,
+    steps,
+    ...(await openOtlp(settings, parts, given)),
+    workload,
+    tools: new ToolMeter(),
+    roster: parts.team?.roster ?? new AgentRoster(workload.agents),
+    nextDecisionId: () => ids.next(),
+  };
+}
+
+function createMetricsFor(clock: Clock): { metrics: Metrics; telemetry: Telemetry } {
+  const telemetry = createTelemetry(clock);
+  const metrics = createMetrics(telemetry);
+  observeProcess(metrics);
+  return { metrics, telemetry };
+}

@@ -1,0 +1,16 @@
+// The table of the protocols that tool servers speak. See http-proxy/tool-protocol.ts.
+
+import { type A2aParts, createA2a } from '../a2a/protocol.ts';
+import { createMcp, type McpParts } from '../mcp/protocol.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
+import { openTasks } from '../tasks/open-tasks.ts';
+
+type ToolParts = Parameters<typeof openTasks>[2] &
+  Omit<McpParts & A2aParts, 'tasks' | 'sharedTasks' | 'maxBodyBytes'>;
+
+/** Opens the tasks of a sidecar, and its tool protocols: one row for each, in the order in which they are asked. */
+export function openTools(settings: SidecarSettings, sharedTasks: A2aParts['sharedTasks'], given: ToolParts) {
+  const opened = openTasks(settings, sharedTasks, given);
+  const parts = { ...given, tasks: opened.tasks, sharedTasks, maxBodyBytes: settings.maxBody };
+  return { ...opened, toolProtocols: [createMcp(parts), createA2a(parts)] };
+}

@@ -1,0 +1,57 @@
+// Finds and copies the saved use of the limits that one agent has for itself.
+
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { OF_BUCKET, toRecord, toRow, UPSERT } from './use-database.ts';
+import { inOneStep, listUse } from './use-list.ts';
+
+/** In the format of key-name.ts, a key begins with its trust and its verified user. */
+const FIRST_VALUE = 2;
+
+/** The saved records whose key has this agent. Throws as `listUse` does. */
+export function listAgentUse(directory: string, agent: string): UseRecord[] {
+  return listUse(directory).filter((record) => record.key[agentAt(record)] === agent);
+}
+
+/**
+ * Charges the agent `to` with what `from` has used, in one transaction. `from` keeps its use, since other programs may
+ * have that name. If both have use in one period, `combine` gives the result. Returns the number of records.
+ */
+export function copyAgentUse(
+  directory: string,
+  { from, to }: { readonly from: string; readonly to: string },
+  combine: (copied: number, own: number) => number,
+): number {
+  const records = listAgentUse(directory, from);
+  if (records.length === 0) return 0;
+  inOneStep(directory, ({ database, file }) => {
+    const select = database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`);
+    for (const record of records) {
+      const key = record.key.with(agentAt(record), to);
+      const payer = record.payer.startsWith(`${from}\n`)
+        ? to + record.payer.slice(from.length)
+        : record.payer;
+      const row = select.get(record.ruleId, record.kind, JSON.stringify(key));
+      const merged = merge({ ...record, key, payer }, row && toRecord(row, file), combine);
+      database.prepare(UPSERT).run(...toRow(merged));
+    }
+  });
+  return records.length;
+}
+
+function merge(
+  copy: UseRecord,
+  own: UseRecord | undefined,
+  combine: (copied: number, own: number) => number,
+): UseRecord {
+  if (own === undefined) return copy;
+  if (own.periodEndMs !== copy.periodEndMs) return own.periodEndMs > copy.periodEndMs ? own : copy;
+  return { ...(own.wallMs > copy.wallMs ? own : copy), used: combine(copy.used, own.used) };
+}
+
+/** The position of the agent in the key; -1 if it has none. */
+function agentAt({ ruleId, kind }: UseRecord): number {
+  const at = partsOfRule(ruleId).per.indexOf('agent');
+  if (at < 0) return -1;
+  return kind === 'key' ? FIRST_VALUE + at : FIRST_VALUE;
+}

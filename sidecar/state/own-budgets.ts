@@ -1,0 +1,62 @@
+// Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
+// runs.
+
+import type { BudgetAction, BudgetResult } from '../../core/budgets/budget-action.ts';
+import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/budgets/budget-search.ts';
+import type { HistoryRecord } from '../../core/budgets/write-off.ts';
+import type { Log } from '../../runtime/log.ts';
+import type { Governor } from '../call/governor.ts';
+import type { OnEvent } from '../call/host-program.ts';
+import type { Metrics } from '../call/metrics.ts';
+import { appendBudgetHistory, readBudgetHistory } from './budget-history.ts';
+import type { PersistentUsage } from './persistent-usage.ts';
+
+export type OwnBudgetsOptions = {
+  readonly governor: Pick<Governor, 'changeBudget' | 'views'>;
+  readonly kept: Pick<PersistentUsage, 'folder' | 'spending'>;
+  readonly metrics: Pick<Metrics, 'budgetActs'>;
+  readonly log: Log;
+  /** The user's state folder, which holds the history. Undefined: no history is written. */
+  readonly recordFolder?: string | undefined;
+  readonly onEvent: OnEvent;
+};
+
+/** Each act that is done is counted, reported and recorded. */
+export class OwnBudgets {
+  readonly #options: OwnBudgetsOptions;
+
+  constructor(options: OwnBudgetsOptions) {
+    this.#options = options;
+  }
+
+  /** See `Governor.changeBudget`. */
+  act(action: BudgetAction): BudgetResult {
+    const { governor, metrics, log, recordFolder } = this.#options;
+    const result = governor.changeBudget(action);
+    if (result.outcome !== 'done') return result;
+    metrics.budgetActs.at({ act: action.kind }).add(1);
+    this.#options.onEvent({ kind: 'budget-changed', act: action, done: result });
+    try {
+      if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act: action, result }]);
+    } catch (error) {
+      log.warn('the history of budgets cannot be written', { error });
+    }
+    return result;
+  }
+
+  /** Every recorded change of this user's budgets. Throws the system's error. */
+  history(): readonly HistoryRecord[] {
+    const { recordFolder } = this.#options;
+    return recordFolder === undefined ? [] : readBudgetHistory(recordFolder);
+  }
+
+  /** `folder` is where they are saved, '' for nowhere. */
+  find(search: BudgetSearch): FoundBudgets & { readonly folder: string } {
+    const { governor, kept } = this.#options;
+    const rules = governor.views.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
+    // Other runs may have keys that this one has never seen.
+    const known = (id: string) => [...governor.views.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
+    const ids = rules.map(({ id }) => id);
+    return { ...findBudgets(ids, known, search), folder: kept.folder ?? '' };
+  }
+}

@@ -1,0 +1,169 @@
+// Sets up the usage that persists across restarts. With its own directory, a process saves budgets and slow limits.
+// Otherwise it shares budgets with the user's other runs. Learned response lengths are saved in the same folder.
+
+import { resolve } from 'node:path';
+import { Estimator } from '../../core/estimate/estimator.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { warnOfLaterUse } from '../../runtime/clock-watch.ts';
+import type { ReadinessCheck } from '../../runtime/health-server.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
+import type { Log } from '../../runtime/log.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { OnEvent } from '../call/host-program.ts';
+import type { Metrics } from '../call/metrics.ts';
+import { readLearned, writeLearned } from './learned-file.ts';
+import { SharedBudgets } from './shared-budgets.ts';
+import { DELETE, openUseDatabase, toRecord, toRow, toStateProblem, UPSERT } from './use-database.ts';
+import { type SaverObserver, UseSaver } from './use-saver.ts';
+import type { UseStore } from './use-store.ts';
+
+/** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
+export type BudgetFolder = {
+  /** Undefined if the environment names no folder. Nothing is saved then. */
+  readonly path: string | undefined;
+  /** Called if the folder cannot be used. Budgets then start from zero in this process. */
+  forgotten(problem: Problem): void;
+};
+
+export type PersistentUsage = {
+  readonly saving: UseSaver | undefined;
+  readonly spending: SharedBudgets | undefined;
+  /** Includes what earlier processes learned, once a state folder is open. */
+  readonly estimator: Estimator;
+  /**
+   * Call this before the rules are enforced. If they are the first rules, it throws a Problem for an unreadable budget
+   * file.
+   */
+  prepare(rules: readonly LimitRule[], isFirst: boolean): void;
+  /** The absolute path of the folder in which usage is currently saved. */
+  readonly folder: string | undefined;
+  readonly checks: readonly ReadinessCheck[];
+};
+
+type Context = {
+  readonly clock: Clock;
+  readonly lifecycle: Lifecycle;
+  readonly metrics: Metrics;
+  readonly log: Log;
+  readonly onEvent: OnEvent;
+};
+
+const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
+
+/** Takes an exclusive lock, which is held until the database is closed. */
+const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
+
+/** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
+export function openPersistentUsage(
+  place: string | BudgetFolder | undefined,
+  { clock, lifecycle, metrics, log, onEvent }: Context,
+): PersistentUsage {
+  const observer: SaverObserver = {
+    failed: (error, isFirst) => {
+      metrics.useWriteFailures.at({}).add(1);
+      if (isFirst)
+        onEvent({
+          kind: 'saving-changed',
+          sentence: `${UNSAVED}: ${toProblem(error).message}`,
+          level: 'error',
+        });
+    },
+    recovered: () => onEvent({ kind: 'saving-changed', sentence: 'usage is saved again', level: 'warn' }),
+  };
+  const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
+  const saving = store && new UseSaver(store, observer);
+  const folder = typeof place === 'string' ? undefined : place;
+  const spending = folder && new SharedBudgets(clock, observer);
+  const estimator = new Estimator();
+  if (typeof place === 'string') estimator.resume(readLearned(place));
+  lifecycle.onStop(
+    'state',
+    () => {
+      const path = folderOf(place, spending);
+      if (path !== undefined) writeLearned(path, estimator.learnedAnswers());
+      (store ?? spending)?.close();
+    },
+    0,
+  );
+  return {
+    saving,
+    spending,
+    estimator,
+    prepare: (rules, isFirst) => {
+      const hasBudgets = rules.some(({ shape }) => shape.calendar !== undefined);
+      if (spending?.isOn === false && hasBudgets) openBudgets(spending, folder, isFirst);
+      if (!isFirst) return;
+      if (spending?.isOn) estimator.resume(readLearned(folder?.path ?? ''));
+      warnOfLaterUse(useUnder(rules, saving?.saved ?? spending?.load()), clock.wallMs(), log);
+    },
+    get folder() {
+      return folderOf(place, spending);
+    },
+    get checks() {
+      if (saving !== undefined) return [stateCheck(saving)];
+      return spending?.isOn ? [stateCheck(spending)] : [];
+    },
+  };
+}
+
+function folderOf(
+  place: string | BudgetFolder | undefined,
+  spending: SharedBudgets | undefined,
+): string | undefined {
+  const path = typeof place === 'string' ? place : spending?.isOn && place?.path;
+  return typeof path === 'string' ? resolve(path) : undefined;
+}
+
+function useUnder(rules: readonly LimitRule[], saved: readonly UseRecord[] = []): UseRecord[] {
+  const ids = new Set(rules.map(({ id }) => id));
+  return saved.filter(({ ruleId }) => ids.has(ruleId));
+}
+
+const NO_HOME = 'neither HOME nor XDG_STATE_HOME says where to keep them; set one, or give --state DIR';
+
+function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, isFirst: boolean): void {
+  try {
+    if (folder?.path === undefined) throw new Problem('UNAVAILABLE', NO_HOME);
+    spending.open(folder.path);
+  } catch (error) {
+    const problem = toProblem(error);
+    if (isFirst && problem.code !== 'UNAVAILABLE') throw problem;
+    folder?.forgotten(problem);
+  }
+}
+
+function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
+  const detail = isFailing ? 'Usage cannot be saved: budgets deny calls.' : 'Usage is saved.';
+  return { name: 'state', ok: !isFailing, detail, advisory: true };
+}
+
+// The SQLite usage store of a single process. Each write is one transaction that is on disk before it returns.
+
+/** Opens the store in a directory. Throws the Problems of `openUseDatabase`. */
+export function openSqliteUseStore(directory: string): UseStore {
+  const { database, file, checkPlace } = openUseDatabase(directory, ALONE);
+  const upsert = database.prepare(UPSERT);
+  const remove = database.prepare(DELETE);
+  return {
+    load: () => {
+      const rows = database.prepare('SELECT * FROM bucket_use').all();
+      return rows.map((row) => toRecord(row, file));
+    },
+    save: ({ forgotten, records }) => {
+      checkPlace();
+      database.exec('BEGIN IMMEDIATE');
+      try {
+        for (const { ruleId, kind, key } of forgotten) remove.run(ruleId, kind, JSON.stringify(key));
+        for (const record of records) upsert.run(...toRow(record));
+        database.exec('COMMIT');
+      } catch (error) {
+        // SQLite has rolled back by itself after some errors.
+        if (database.isTransaction) database.exec('ROLLBACK');
+        throw toStateProblem(error, file);
+      }
+    },
+    close: () => database.close(),
+  };
+}

@@ -1,0 +1,100 @@
+// The budgets that all runs of one user spend together. The folder is touched only once there are budgets.
+
+import { FullDisk } from '../../common/state-file/full-disk.ts';
+import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { SharedSpending } from '../call/use-persistence.ts';
+import { peekBudgets, SharedUseStore } from './shared-use-store.ts';
+import type { SaverObserver } from './use-saver.ts';
+
+/** Stores a governor's budget spending in a shared folder. */
+export class SharedBudgets implements SharedSpending {
+  readonly #clock: Clock;
+  readonly #observer: SaverObserver;
+  #directory: string | undefined;
+  /** Undefined while the disk of `#directory` is too full to open it. */
+  #store: SharedUseStore | undefined;
+  #isFailing = false;
+
+  constructor(clock: Clock, observer: SaverObserver) {
+    this.#clock = clock;
+    this.#observer = observer;
+  }
+
+  get isOn(): boolean {
+    return this.#directory !== undefined;
+  }
+
+  /** Did the last step fail? */
+  get isFailing(): boolean {
+    return this.#isFailing;
+  }
+
+  /**
+   * Starts to use the budgets in this folder. Throws the Problems of `openUseDatabase`, but not that of a full disk:
+   * each step then fails, until there is room.
+   */
+  open(directory: string): void {
+    try {
+      this.#store ??= new SharedUseStore(directory, this.#clock);
+    } catch (error) {
+      if (!(error instanceof FullDisk)) throw error;
+      this.#fail(error);
+    }
+    this.#directory = directory;
+  }
+
+  load(): readonly UseRecord[] {
+    if (this.#directory === undefined) return [];
+    return this.#try(() => this.#store?.load()) ?? peekBudgets(this.#directory);
+  }
+
+  begin(adopt: Parameters<SharedSpending['begin']>[0]): boolean {
+    const directory = this.#directory;
+    if (directory === undefined) return false;
+    this.#store ??= this.#try(() => new SharedUseStore(directory, this.#clock));
+    const store = this.#store;
+    if (store === undefined) return false;
+    let isBegun = false;
+    // After the step has begun, an unreadable budget does not abort it. Calls under that budget are denied.
+    const find: FindUse = (name) => (isBegun ? this.#try(() => store.find(name)) : store.find(name));
+    this.#try(() => {
+      store.begin((isChanged) => adopt(find, isChanged));
+      isBegun = true;
+    });
+    return isBegun;
+  }
+
+  end(due: DueUse | undefined): boolean {
+    const isSaved = this.#try(() => {
+      this.#store?.end(due);
+      return true;
+    });
+    // A step that writes nothing succeeds on a full disk too.
+    if (isSaved && due !== undefined && this.#isFailing) {
+      this.#isFailing = false;
+      this.#observer.recovered();
+    }
+    return isSaved === true;
+  }
+
+  close(): void {
+    this.#directory = undefined;
+    this.#store?.close();
+    this.#store = undefined;
+  }
+
+  #try<T>(step: () => T): T | undefined {
+    try {
+      return step();
+    } catch (error) {
+      this.#fail(error);
+      return undefined;
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.#observer.failed(error, !this.#isFailing);
+    this.#isFailing = true;
+  }
+}

@@ -1,0 +1,283 @@
+// Opens the SQLite state file and converts its rows. Node's built-in SQLite needs no installation, and is the embedded
+// store with the best-tested durability. Format 1 is the table `bucket_use`.
+
+import { chmodSync, type Stats, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { DatabaseSync } from 'node:sqlite';
+import { FullDisk, hasNoRoom, isOutOfSpace } from '../../common/state-file/full-disk.ts';
+import { isSetBack, type SetBack } from '../../core/bucket/budget-period.ts';
+import type { Extras } from '../../core/bucket/extras.ts';
+import type { IdleEnd } from '../../core/bucket/saved-use.ts';
+import { isExtras } from '../../core/budgets/change-extras.ts';
+import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
+import { Problem } from '../../runtime/problem.ts';
+
+/** "Flyb": marks a file as ours. */
+const APPLICATION_ID = 0x46_6c_79_62;
+/** The schema version. A file of another version is rejected. */
+const VERSION = 1;
+
+/** How long to wait for the lock. Another process may be about to exit and release it. */
+export const LOCK_WAIT_MS = 1_000;
+
+/** The umask for new files. Only their owner may read them, because keys contain user names. */
+const OWNER_ONLY = 0o077;
+
+const SCHEMA = `
+  CREATE TABLE bucket_use (
+    rule_id TEXT NOT NULL,
+    kind TEXT NOT NULL CHECK (kind IN ('key', 'overflow', 'last-resort')),
+    key TEXT NOT NULL,
+    payer TEXT NOT NULL,
+    used INTEGER NOT NULL,
+    wall_ms INTEGER NOT NULL,
+    most_allowed INTEGER NOT NULL,
+    period_end_ms REAL NOT NULL,
+    PRIMARY KEY (rule_id, kind, key)
+  ) STRICT, WITHOUT ROWID;
+  PRAGMA application_id = ${APPLICATION_ID};
+  PRAGMA user_version = ${VERSION};
+`;
+
+/** Columns that were added later. Earlier versions ignore them, so the format version is unchanged. */
+const ADDED_COLUMNS: Readonly<Record<string, string>> = {
+  extras: 'TEXT',
+  idle_end: 'TEXT',
+  set_back: 'TEXT',
+};
+
+/** The table in which processes that share budgets save the reservations of their open calls. */
+export const OPEN_CALLS = `
+  CREATE TABLE IF NOT EXISTS open_call (
+    rule_id TEXT NOT NULL,
+    kind TEXT NOT NULL,
+    key TEXT NOT NULL,
+    process TEXT NOT NULL,
+    held INTEGER NOT NULL,
+    seen_ms INTEGER NOT NULL,
+    PRIMARY KEY (rule_id, kind, key, process)
+  ) STRICT, WITHOUT ROWID;
+`;
+
+export const UPSERT = `
+  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end,
+    set_back)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+  ON CONFLICT DO UPDATE SET payer = excluded.payer, used = excluded.used, wall_ms = excluded.wall_ms,
+    most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras,
+    idle_end = excluded.idle_end, set_back = excluded.set_back
+`;
+
+export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
+export const DELETE = `DELETE FROM bucket_use WHERE ${OF_BUCKET}`;
+export const DELETE_OPEN = `DELETE FROM open_call WHERE ${OF_BUCKET}`;
+
+/** Primary result codes of SQLite (sqlite.org/rescode.html). */
+const CODES = { busy: 5, io: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
+
+/** An open state file. */
+export type UseDatabase = {
+  readonly database: DatabaseSync;
+  /** Its path. */
+  readonly file: string;
+  /**
+   * Throws a Problem (UNAVAILABLE) if the file was moved or deleted, because no later run would find further writes.
+   */
+  checkPlace(): void;
+};
+
+/**
+ * Opens the state file, and creates its directory if needed. Only its owner can read it. `locking` is the SQL that runs
+ * first. Throws a Problem that names the fix:
+ * - INVALID if the file is damaged, not Flyball's or of another version.
+ * - CONFLICT while another process has locked it.
+ * - UNAVAILABLE if it cannot be opened at all.
+ */
+export function openUseDatabase(directory: string, locking: string): UseDatabase {
+  const file = join(directory, 'use.db');
+  // SQLite creates its write-ahead log before its mode could be changed, so the umask is set instead.
+  const before = process.umask(OWNER_ONLY);
+  try {
+    makeFolderSync(directory);
+    // The module takes memory, so it is loaded only when a file is opened.
+    const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
+    const database = new DatabaseSync(file, { timeout: LOCK_WAIT_MS });
+    try {
+      prepare(database, file, locking);
+      const opened = statSync(file);
+      const checkPlace = (): void => {
+        if (!isAt(file, opened)) throw new Problem('UNAVAILABLE', `the state file ${file} ${GONE}`);
+      };
+      return { database, file, checkPlace };
+    } catch (error) {
+      database.close();
+      throw error;
+    }
+  } catch (error) {
+    throw toStateProblem(error, file);
+  } finally {
+    process.umask(before);
+  }
+}
+
+function prepare(database: DatabaseSync, file: string, locking: string): void {
+  database.exec(locking);
+  database.exec('BEGIN IMMEDIATE');
+  const applicationId = pragma(database, 'application_id');
+  const version = pragma(database, 'user_version');
+  const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
+  if (applicationId === 0 && version === 0 && tables === 0) database.exec(SCHEMA);
+  else if (applicationId !== APPLICATION_ID)
+    throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
+  else if (version !== VERSION) {
+    const age = Number(version) > VERSION ? 'a newer' : 'an older';
+    throw invalidFile(
+      file,
+      `was written by ${age} flyball (format ${version}, this one reads ${VERSION})`,
+      OTHER_VERSION,
+    );
+  }
+  const columns = database.prepare('PRAGMA table_info(bucket_use)').all();
+  for (const [column, type] of Object.entries(ADDED_COLUMNS))
+    if (!columns.some(({ name }) => name === column))
+      database.exec(`ALTER TABLE bucket_use ADD COLUMN ${column} ${type}`);
+  database.exec('COMMIT');
+  chmodSync(file, 0o600);
+  const [check] = database.prepare('PRAGMA quick_check(1)').all();
+  if (check?.quick_check !== 'ok') throw invalidFile(file, 'is damaged', MOVE_AWAY);
+}
+
+function pragma(database: DatabaseSync, name: string): unknown {
+  return database.prepare(`PRAGMA ${name}`).get()?.[name];
+}
+
+function isAt(file: string, { dev, ino }: Stats): boolean {
+  const now = statSync(file, { throwIfNoEntry: false });
+  return now?.dev === dev && now.ino === ino;
+}
+
+/** The values of a row, in the order of its columns. */
+export function toRow(record: UseRecord): (string | number | null)[] {
+  const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
+  // Extras are saved with the end of their period, because an earlier version may move the row to the next period.
+  const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
+  const savedMs = Math.floor(wallMs);
+  const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
+  const setBack = record.setBack ? JSON.stringify({ savedMs, setBack: record.setBack }) : null;
+  const name = [ruleId, kind, JSON.stringify(key), payer];
+  return [...name, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, setBack];
+}
+
+/** Throws a Problem (INVALID) for a row that no store wrote. */
+export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
+  const record = readRecord(row);
+  if (record === undefined) throw invalidFile(file, 'has an invalid row', MOVE_AWAY);
+  return record;
+}
+
+/** Validates a row. The table already enforces the column types. */
+function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefined {
+  const key = parseKey(String(row.key));
+  const numbers = [row.used, row.wall_ms, row.most_allowed, row.period_end_ms].map(Number);
+  const [used = Number.NaN, wallMs = Number.NaN, mostAllowed = Number.NaN, periodEndMs = Number.NaN] =
+    numbers;
+  if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
+  const extras = parseExtras(row.extras, periodEndMs);
+  const idleEnd = parseIdleEnd(row.idle_end, wallMs);
+  const setBack = parseSetBack(row.set_back, wallMs);
+  return {
+    ruleId: String(row.rule_id),
+    kind: row.kind as BucketName['kind'], // The table checks it.
+    key,
+    payer: String(row.payer),
+    used,
+    wallMs,
+    mostAllowed,
+    periodEndMs,
+    ...(extras && { extras }),
+    ...(idleEnd && { idleEnd }),
+    ...(setBack && { setBack }),
+  };
+}
+
+/** Extras that are unreadable or belong to another period count as absent. */
+function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
+  const { until, extras } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
+}
+
+/**
+ * Undefined if an earlier version has written the row since: it handled calls that the saved idle end does not reflect.
+ */
+function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
+  const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
+}
+
+/** Undefined if an earlier version has written the row since. */
+function parseSetBack(text: unknown, wallMs: number): SetBack | undefined {
+  const { savedMs, setBack } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  return savedMs === wallMs && isSetBack(setBack) ? setBack : undefined;
+}
+
+function parseKey(text: string): readonly string[] | undefined {
+  const key = parseJsonText(text);
+  return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
+}
+
+const MOVE_AWAY = 'put back a copy, or move the file away: budgets then start from zero';
+const GONE = 'was moved away or deleted while it was in use; put it back, or restart flyball';
+const OTHER_PLACE = 'give as --state DIR a directory that this user may write';
+const OTHER_VERSION = 'run that version, or move the file away: budgets then start from zero';
+
+function invalidFile(file: string, what: string, fix: string): Problem {
+  return new Problem('INVALID', `the state file ${file} ${what}; ${fix}`);
+}
+
+/** Converts an error of the state file into a Problem that names the fix. */
+export function toStateProblem(error: unknown, file: string): Problem {
+  if (error instanceof Problem) return error;
+  const { code } = (error ?? {}) as { readonly code?: unknown };
+  if (code === 'EEXIST' || code === 'ENOTDIR') {
+    return new Problem(
+      'UNAVAILABLE',
+      `the state directory ${dirname(file)} or one of its parents is not a directory; give another --state DIR`,
+      error,
+    );
+  }
+  if (isFull(error, file)) return new FullDisk(`the state file ${file}`, error);
+  switch (codeOf(error)) {
+    case CODES.corrupt:
+    case CODES.notADatabase:
+      return invalidFile(file, 'is damaged', MOVE_AWAY);
+    case CODES.busy: {
+      const fix = 'give each its own --state DIR, or join the running one with --join';
+      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${fix}`, error);
+    }
+    default: {
+      const why = error instanceof Error ? error.message : 'unknown error';
+      return new Problem(
+        'UNAVAILABLE',
+        `the state file ${file} cannot be used: ${why}; ${OTHER_PLACE}`,
+        error,
+      );
+    }
+  }
+}
+
+/** SQLite reports a full disk as such only when it writes rows, not when it creates its files. */
+function isFull(error: unknown, file: string): boolean {
+  const code = codeOf(error);
+  if (code === CODES.io || code === CODES.cannotOpen) return hasNoRoom(dirname(file));
+  return code === CODES.full || isOutOfSpace(error);
+}
+
+/** The primary result code; -1 if the error is not from SQLite. */
+function codeOf(error: unknown): number {
+  const code = (error as { errcode?: unknown } | undefined)?.errcode; // Errors of node:sqlite carry it.
+  return typeof code === 'number' ? code & 0xff : -1;
+}

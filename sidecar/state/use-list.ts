@@ -1,0 +1,77 @@
+// Lists and changes the usage saved in a state folder directly, without a running process.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { BudgetAction, BudgetRecord, BudgetResult } from '../../core/budgets/budget-action.ts';
+import { changeExtras } from '../../core/budgets/change-extras.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { GONE_MS } from './shared-use-store.ts';
+import {
+  OF_BUCKET,
+  OPEN_CALLS,
+  openUseDatabase,
+  toRecord,
+  toRow,
+  toStateProblem,
+  UPSERT,
+  type UseDatabase,
+} from './use-database.ts';
+
+/**
+ * All saved records; none if the folder has no state file. Throws the Problems of `openUseDatabase`, including CONFLICT
+ * while one process has the folder to itself.
+ */
+export function listUse(directory: string): UseRecord[] {
+  if (!existsSync(join(directory, 'use.db'))) return [];
+  return inOneStep(directory, ({ database, file }) =>
+    database
+      .prepare('SELECT * FROM bucket_use')
+      .all()
+      .map((row) => toRecord(row, file)),
+  );
+}
+
+/** Whether the record belongs to a budget whose period has not ended. */
+export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): boolean {
+  return (idleEnd?.atMs ?? periodEndMs) > wallMs;
+}
+
+/** Applies these acts to the saved budgets in one transaction. Throws as `listUse` does. */
+export function changeSavedUse(
+  directory: string,
+  actions: readonly BudgetAction[],
+  wallMs: number,
+): BudgetRecord[] {
+  return inOneStep(directory, (opened) => {
+    opened.database.exec(OPEN_CALLS);
+    return actions.map((action) => ({ act: action, result: change(opened, action, wallMs) }));
+  });
+}
+
+function change({ database, file }: UseDatabase, action: BudgetAction, wallMs: number): BudgetResult {
+  const bucket = [action.bucket.ruleId, action.bucket.kind, JSON.stringify(action.bucket.key)];
+  const row = database.prepare(`SELECT * FROM bucket_use WHERE ${OF_BUCKET}`).get(...bucket);
+  const record = row && toRecord(row, file);
+  if (record === undefined || !isRunning(record, wallMs)) return { outcome: 'unknown' };
+  const open = `SELECT total(held) AS held FROM open_call WHERE abs(? - seen_ms) < ${GONE_MS} AND ${OF_BUCKET}`;
+  const held = Math.min(record.used, Number(database.prepare(open).get(wallMs, ...bucket)?.held));
+  const state = { limit: record.mostAllowed, extras: record.extras, spent: record.used - held, held };
+  const { result, extras } = changeExtras({ ...state, leased: 0, startMs: 0 }, action);
+  if (extras !== undefined) database.prepare(UPSERT).run(...toRow({ ...record, extras }));
+  return result;
+}
+
+/** Runs `step` in one transaction. Throws as `listUse` does. */
+export function inOneStep<T>(directory: string, step: (opened: UseDatabase) => T): T {
+  const opened = openUseDatabase(directory, '');
+  try {
+    opened.database.exec('BEGIN IMMEDIATE');
+    const result = step(opened);
+    opened.database.exec('COMMIT');
+    return result;
+  } catch (error) {
+    throw toStateProblem(error, opened.file);
+  } finally {
+    opened.database.close();
+  }
+}

@@ -1,0 +1,43 @@
+// Parses an upstream's response head for adaptive limits: the wait that it requests and its remaining quota.
+
+import type { ProviderLimit } from '../../../core/adaptive/provider-headroom.ts';
+import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
+import { parseRetryAfterMs } from '../../../runtime/retry-after.ts';
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+
+/** Names of the headers of each limit. OpenAI and Anthropic both count these by the minute. */
+const LIMITS = [
+  ...['requests', 'tokens'].map((name) => ({
+    name,
+    limit: `x-ratelimit-limit-${name}`,
+    remaining: `x-ratelimit-remaining-${name}`,
+  })),
+  ...['requests', 'tokens', 'input-tokens', 'output-tokens'].map((name) => ({
+    name,
+    limit: `anthropic-ratelimit-${name}-limit`,
+    remaining: `anthropic-ratelimit-${name}-remaining`,
+  })),
+];
+
+const NUMBER = /^\d{1,15}(\.\d+)?$/;
+
+/** Headers that cannot be read count as absent. */
+export function toTargetAnswer(status: number, fields: Fields, wallMs: number): TargetAnswer {
+  const limits = LIMITS.flatMap(({ name, limit, remaining: left }): ProviderLimit[] => {
+    const perMinute = numberOf(fields, limit);
+    if (perMinute === undefined || perMinute === 0) return [];
+    const remaining = numberOf(fields, left);
+    return remaining === undefined ? [] : [{ name, perMinute, remaining }];
+  });
+  return { status, retryAfterMs: numberOf(fields, 'retry-after-ms') ?? retryAfterMs(fields, wallMs), limits };
+}
+
+/** Parses `Retry-After`: seconds, or a date (RFC 9110, 10.2.3). Returns 0 if it is absent, in the past or invalid. */
+export function retryAfterMs(fields: Fields, wallMs: number): number {
+  return parseRetryAfterMs(fieldValue(fields, 'retry-after'), wallMs);
+}
+
+function numberOf(fields: Fields, name: string): number | undefined {
+  const value = fieldValue(fields, name);
+  return value !== undefined && NUMBER.test(value) ? Number(value) : undefined;
+}

@@ -1,0 +1,59 @@
+// Reports the progress of one forwarded request's response to the adaptive limits that watch its calls.
+
+import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
+import type { UsageReader } from '../../protocol/protocol.ts';
+import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
+import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+import { toTargetAnswer } from './target-answer.ts';
+
+/** Where providers and most tools take an API key. */
+const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
+
+type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
+
+export class WatchedAnswer {
+  readonly #calls: readonly WatchedCall[];
+  readonly #clock: Clock;
+  readonly #isModelStream: boolean;
+
+  /** Call this when the request is sent. Undefined if none of its calls is watched. */
+  static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
+    if (!calls.some(isWatched)) return undefined;
+    const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
+    return new WatchedAnswer(watched, clock, isModelStream);
+  }
+
+  private constructor(calls: readonly WatchedCall[], clock: Clock, isModelStream: boolean) {
+    this.#calls = calls;
+    this.#clock = clock;
+    this.#isModelStream = isModelStream;
+    if (isModelStream) for (const call of calls) call.time();
+  }
+
+  head(request: Pick<OutgoingRequest, 'method' | 'fields'>, status: number, fields: Fields): void {
+    const answer = toTargetAnswer(status, fields, this.#clock.wallMs());
+    const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
+    for (const call of this.#calls) call.answered(answer, key, this.#clock.nowMs());
+    // A client that only listens, as MCP clients do, may get no event for hours.
+    if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
+      for (const call of this.#calls) call.served(this.#clock.nowMs());
+  }
+
+  /** Call this after the reader has seen new bytes. A model's first events come before any output, and do not count. */
+  data(reader: UsageReader | undefined): void {
+    if (this.#isModelStream && reader?.outputBytes === 0) return;
+    for (const call of this.#calls) call.served(this.#clock.nowMs());
+  }
+
+  /** Call this when the whole response is read. A model may report overload inside a stream. */
+  end(reader: UsageReader | undefined): void {
+    if (this.#isModelStream && reader?.ending === 'failed') for (const call of this.#calls) call.fail();
+  }
+}
+
+function isWatched({ allowed }: MaybeWatched): boolean {
+  return allowed.watched !== undefined;
+}

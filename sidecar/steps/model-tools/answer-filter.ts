@@ -1,0 +1,211 @@
+// Filters a provider's answers into the one answer that the agent gets. Each tool call is buffered until it is decided,
+// and so is everything after it.
+
+import type { JsonObject } from '../../protocol/json/json.ts';
+import { type EventFraming, parseEvent } from '../../protocol/tool-calls/framing.ts';
+import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
+import type { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
+import type {
+  AnswerRewriter,
+  ModelAnswer,
+  Notices,
+  ToolCall,
+  ToolDialect,
+} from '../../protocol/tool-calls/tool-dialect.ts';
+import { IncomingAnswer, type Passage } from './incoming-answer.ts';
+
+/** The result for a withheld call. `notice` is undefined if no text may replace the call. */
+export type Withholding = { readonly notice: ToolNotice | undefined };
+
+export interface ToolJudge {
+  /** Calls `decided` once, synchronously or later, with the withholding of each call that is not allowed. */
+  decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void;
+}
+
+/** Text is latin1. Until a call is withheld, the output equals the input. */
+export class AnswerFilter {
+  readonly #dialect: ToolDialect;
+  readonly #judge: ToolJudge;
+  readonly #maxBytes: number;
+  readonly #onDecided: () => void;
+  readonly #passages: Passage[] = [];
+  #incoming: IncomingAnswer;
+  #rewritten: RewrittenAnswer | undefined;
+  /** The verdicts on the calls of the first passage. */
+  #verdicts: (Withholding | undefined)[] = [];
+  #isHeld = false;
+  #waitingBytes = 0;
+  #hasOutput = false;
+  #allowedCalls = 0;
+
+  /** `onDecided` is called when a held call is decided, so that `take` has more output. */
+  constructor(dialect: ToolDialect, judge: ToolJudge, maxBytes: number, onDecided: () => void) {
+    this.#dialect = dialect;
+    this.#judge = judge;
+    this.#maxBytes = maxBytes;
+    this.#onDecided = onDecided;
+    this.#incoming = new IncomingAnswer(dialect, maxBytes);
+  }
+
+  /** A call is waiting for its decision. */
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
+  /** More than `maxBytes` are buffered. */
+  get isFull(): boolean {
+    return this.#waitingBytes > this.#maxBytes;
+  }
+
+  get hasWithheld(): boolean {
+    return this.#rewritten !== undefined || this.#verdicts.some((verdict) => verdict !== undefined);
+  }
+
+  /** No call was withheld, and nothing is buffered. */
+  get isTransparent(): boolean {
+    return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;
+  }
+
+  /** See `EventFraming.keepAlive`. Undefined before an answer has started. */
+  get keepAlive(): string | undefined {
+    return this.#incoming.framing?.keepAlive;
+  }
+
+  /** The tools that the provider ran in the latest answer. */
+  get providerCalls(): ProviderCalls {
+    return this.#incoming.providerCalls;
+  }
+
+  /** The latest answer, as far as it has arrived. */
+  assemble(): ModelAnswer {
+    return this.#incoming.assemble();
+  }
+
+  /** True if this piece can go to the agent at once, unchanged. Otherwise the caller must `push` it. */
+  pass(piece: string): boolean {
+    return this.isTransparent && this.#incoming.pass(piece);
+  }
+
+  /** Adds a piece of the answer. Throws UnreadableAnswer. */
+  push(piece: string, isLast: boolean): void {
+    const passages = this.#incoming.push(piece);
+    for (const passage of isLast ? [...passages, ...this.#incoming.end()] : passages) {
+      this.#passages.push(passage);
+      this.#waitingBytes += passage.text.length;
+    }
+  }
+
+  /** Removes and returns all output that can go to the agent now. */
+  take(): string {
+    let output = '';
+    for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
+      this.#passages.shift();
+      this.#waitingBytes -= next.text.length;
+      output += next.calls.length === 0 && this.#rewritten === undefined ? next.text : this.#toOutput(next);
+      this.#hasOutput = true;
+    }
+    return output;
+  }
+
+  /** Starts the next answer, after the calls of the previous one were withheld. */
+  next(): void {
+    this.#incoming = new IncomingAnswer(this.#dialect, this.#maxBytes);
+    this.#rewritten?.next();
+  }
+
+  /** The text that ends the body. Call this when all output is taken and no other answer follows. */
+  end(): string {
+    return this.#rewritten?.end(this.#allowedCalls > 0) ?? '';
+  }
+
+  /** True when the calls of the passage are decided. */
+  #decide({ calls }: Passage): boolean {
+    if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
+    let isLater = false;
+    this.#isHeld = true;
+    this.#judge.decide(calls, (withholdings) => {
+      this.#verdicts = withholdings;
+      this.#isHeld = false;
+      if (isLater) this.#onDecided();
+    });
+    isLater = true;
+    return !this.#isHeld;
+  }
+
+  #toOutput(passage: Passage): string {
+    const notices = new Map<ToolCall, ToolNotice | undefined>();
+    for (const [at, call] of passage.calls.entries()) {
+      const withholding = this.#verdicts[at];
+      if (withholding !== undefined) notices.set(call, withholding.notice);
+    }
+    this.#verdicts = [];
+    const { framing } = this.#incoming;
+    if (notices.size > 0 && this.#rewritten === undefined && framing !== undefined) {
+      const rewriter = this.#dialect.createRewriter(this.assemble().id, this.#allowedCalls);
+      this.#rewritten = new RewrittenAnswer(rewriter, framing, !this.#hasOutput);
+    }
+    this.#allowedCalls += passage.calls.length - notices.size;
+    return this.#rewritten?.rewrite(passage, notices) ?? passage.text;
+  }
+}
+
+/** Text is latin1. Unchanged events keep their bytes. */
+class RewrittenAnswer {
+  readonly #rewriter: AnswerRewriter;
+  readonly #framing: EventFraming;
+  readonly #frames = new WeakMap<JsonObject, string>();
+  #isFirst: boolean;
+  #lastFrame = '';
+  /** Another answer has started, but has had no content yet. */
+  #awaitsAnswer = false;
+
+  /** `isFirst` is true if no event has been sent yet. */
+  constructor(rewriter: AnswerRewriter, framing: EventFraming, isFirst: boolean) {
+    this.#rewriter = rewriter;
+    this.#framing = framing;
+    this.#isFirst = isFirst;
+  }
+
+  rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
+    const framing = this.#framing;
+    const known = new Map(parsed);
+    const events: JsonObject[] = [];
+    let others = '';
+    let lastFrame: string | undefined;
+    for (const frame of framing.split(text)) {
+      const event = known.get(frame) ?? parseEvent(framing.dataOf(frame));
+      if (event !== undefined) {
+        this.#frames.set(event, frame);
+        events.push(event);
+      } else if (framing.isLast(frame)) lastFrame = frame;
+      else others += frame;
+    }
+    if (this.#awaitsAnswer) {
+      if (events.every((event) => Object.keys(event).length === 0)) return '';
+      this.#awaitsAnswer = false;
+      this.#lastFrame = '';
+      this.#rewriter.next();
+    }
+    this.#lastFrame = lastFrame ?? this.#lastFrame;
+    return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
+  }
+
+  /** See `AnswerRewriter.goOn`. If the next answer has no event, the previous one ends the body. */
+  next(): void {
+    this.#awaitsAnswer = true;
+  }
+
+  /** See `AnswerRewriter.end`. */
+  end(hasCalls: boolean): string {
+    return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
+  }
+
+  #write(events: readonly JsonObject[]): string {
+    let text = '';
+    for (const event of events) {
+      text += this.#framing.write(event, this.#frames.get(event), this.#isFirst);
+      this.#isFirst = false;
+    }
+    return text;
+  }
+}

@@ -1,0 +1,243 @@
+// The response to a model call whose tool calls are decided while it streams. It merges consecutive responses of the
+// provider into one. An answer that cannot be parsed is blocked, unless no tool rule is enforced.
+
+import { type Coding, decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
+import { type ToolDialect, UnreadableAnswer } from '../../protocol/tool-calls/tool-dialect.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
+import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
+import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
+
+/** While output is buffered, the client gets a keep-alive after this many seconds without data. */
+const KEEP_ALIVE_SECONDS = 5;
+
+export interface ResponseGuard extends ToolJudge {
+  readonly dialect: ToolDialect;
+  readonly maxBytes: number;
+  /** No rule on tools is enforced, as in Shadow. */
+  readonly isWatching: boolean;
+  /** Headers that are added to the response. */
+  readonly fields: Fields;
+  /**
+   * Called when an answer has ended, before the agent can act on it. Returns true if another answer is requested, which
+   * requires `isWhole`.
+   */
+  answered(answer: Pick<AnswerFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
+  /** Ends the client's response with an error. */
+  fail(cause: string): void;
+}
+
+type Head = { readonly status: number; readonly fields: Fields; readonly reason: string | undefined };
+
+/**
+ * - waiting: for the head of the first response.
+ * - asking: waiting for the head of a later response.
+ * - passing: a provider error, or an answer that cannot be parsed, passes through unchanged.
+ * - reading: an answer is arriving.
+ * - read: the whole answer has arrived, and a call is held.
+ */
+type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
+
+export class GuardedResponse implements ResponseWriter {
+  readonly #out: ResponseWriter;
+  readonly #guard: ResponseGuard;
+  readonly #filter: AnswerFilter;
+  #state: State = 'waiting';
+  /** The head, until it is sent. */
+  #head: Head | undefined;
+  /** The body from a server that compresses although asked not to. It is decoded when it is complete. */
+  #packed: { readonly coding: Coding; text: string } | undefined;
+  /** The bytes received but not yet sent. Kept only while the answer may still be passed through unparsed. */
+  #unsent: string | undefined;
+  #trailers = NO_FIELDS;
+  #keepAlive = '\n';
+  #quietSeconds = 0;
+  #onDrain: (() => void) | undefined;
+
+  constructor(out: ResponseWriter, guard: ResponseGuard) {
+    this.#out = out;
+    this.#guard = guard;
+    // Deferred, because the governor is in the middle of waking other calls.
+    this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
+      queueMicrotask(() => this.#next()),
+    );
+  }
+
+  get keepsAlive(): boolean {
+    return this.#out.keepsAlive;
+  }
+
+  set keepsAlive(keepsAlive: boolean) {
+    this.#out.keepsAlive = keepsAlive;
+  }
+
+  get hasBegun(): boolean {
+    return this.#state !== 'waiting' && this.#state !== 'asking';
+  }
+
+  get isBehind(): boolean {
+    return this.#out.isBehind || (this.#state !== 'passing' && this.#filter.isFull);
+  }
+
+  on(event: 'close' | 'drain', listener: () => void): void {
+    if (event === 'drain') this.#onDrain = listener;
+    this.#out.on(event, listener);
+  }
+
+  inform(status: number, fields: Fields): void {
+    this.#out.inform(status, fields);
+  }
+
+  begin(status: number, fields: Fields, reason?: string): void {
+    const isAnswer = status < 300;
+    if (this.#state === 'waiting' && !isAnswer) {
+      this.#state = 'passing';
+      this.#out.begin(status, [...fields, ...this.#guard.fields], reason);
+    } else if (this.#state === 'waiting') {
+      this.#head = { status, fields, reason };
+      this.#unsent = this.#guard.isWatching ? '' : undefined;
+      this.#beginAnswer(fields);
+    } else if (this.#state === 'asking' && isAnswer) {
+      this.#filter.next();
+      this.#beginAnswer(fields);
+    } else if (this.#state === 'asking') this.#finish(toBytes(this.#filter.end()));
+  }
+
+  flushHead(): void {
+    this.#sendHead(undefined);
+    this.#out.flushHead();
+  }
+
+  write(data: Buffer): void {
+    if (this.#state === 'passing') this.#out.write(data);
+    else if (this.#state === 'reading') this.#take(data);
+  }
+
+  end(data: Buffer, trailers = NO_FIELDS): void {
+    if (this.#state === 'passing') this.#out.end(data, trailers);
+    if (this.#state !== 'reading') return;
+    this.#state = 'read';
+    this.#trailers = trailers;
+    this.#take(data);
+  }
+
+  destroy(): void {
+    this.#out.destroy();
+    this.close();
+  }
+
+  /** Stops writing. */
+  close(): void {
+    const isInAnswer = this.#state === 'reading' || this.#state === 'read';
+    this.#state = 'done';
+    if (isInAnswer) this.#guard.answered(this.#filter, false);
+  }
+
+  /** Sends a keep-alive if one is due. Call this every second. */
+  tick(): void {
+    const isKeeping = this.#state !== 'done' && this.#state !== 'passing' && !this.#filter.isTransparent;
+    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
+  }
+
+  #beginAnswer(fields: Fields): void {
+    const coding = toCoding(fieldValue(fields, 'content-encoding') ?? '');
+    this.#packed = coding === 'identity' ? undefined : { coding, text: '' };
+    this.#state = 'reading';
+  }
+
+  #next(): void {
+    if (this.#state !== 'reading' && this.#state !== 'read') return;
+    this.#take(NO_BYTES);
+    this.#onDrain?.();
+  }
+
+  #take(given: Buffer): void {
+    try {
+      const output = this.#toOutput(this.#unpack(given));
+      if (this.#state === 'read' && !this.#filter.isHeld) this.#endAnswer(output);
+      else this.#send(output);
+    } catch (error) {
+      // Other errors come, for example, from JSON that nests too deeply to be serialized.
+      this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
+    }
+  }
+
+  /** Filters this data, and returns what can go to the agent. */
+  #toOutput(data: Buffer): Buffer {
+    const filter = this.#filter;
+    const piece = data.toString('latin1');
+    if (this.#unsent !== undefined) this.#unsent += piece;
+    if (filter.pass(piece)) {
+      this.#unsent &&= '';
+      return data;
+    }
+    const wasTransparent = filter.isTransparent;
+    filter.push(piece, this.#state === 'read');
+    this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
+    const text = filter.take();
+    if (text === '') return NO_BYTES;
+    this.#unsent = this.#unsent?.slice(text.length);
+    return wasTransparent && filter.isTransparent ? data : toBytes(text);
+  }
+
+  #giveUp(cause: string): void {
+    const [state, unsent] = [this.#state, this.#unsent];
+    const isAsItCame = state !== 'asking' && this.#packed === undefined && !this.#filter.hasWithheld;
+    this.close();
+    if (unsent === undefined || !isAsItCame) this.#guard.fail(cause);
+    else if (state === 'read') this.#finish(toBytes(unsent));
+    else {
+      this.#state = 'passing';
+      this.#sendHead(undefined);
+      this.#send(toBytes(unsent));
+    }
+  }
+
+  #unpack(data: Buffer): Buffer {
+    const packed = this.#packed;
+    const { maxBytes } = this.#guard;
+    if (packed === undefined) return data;
+    packed.text += data.toString('latin1');
+    if (this.#state === 'reading' && packed.text.length <= maxBytes) return NO_BYTES;
+    const body = this.#state === 'read' && decodeAnswer(packed.coding, toBytes(packed.text), maxBytes);
+    if (!body) throw new UnreadableAnswer('it is compressed, and damaged or larger than --max-body');
+    this.#packed = undefined;
+    return body;
+  }
+
+  #endAnswer(output: Buffer): void {
+    this.#state = 'asking';
+    if (this.#guard.answered(this.#filter, true)) this.#send(output);
+    else if (this.#filter.isTransparent) this.#finish(output);
+    else this.#finish(Buffer.concat([output, toBytes(this.#filter.end())]));
+  }
+
+  #send(output: Buffer): void {
+    if (output.length === 0) return;
+    this.#quietSeconds = 0;
+    this.#sendHead(undefined);
+    this.#out.write(output);
+  }
+
+  #finish(output: Buffer): void {
+    this.#state = 'done';
+    this.#sendHead(this.#trailers.length === 0 ? output.length : undefined);
+    this.#out.end(output, this.#trailers);
+  }
+
+  #sendHead(bodyBytes: number | undefined): void {
+    const head = this.#head;
+    if (head === undefined) return;
+    this.#head = undefined;
+    const fields = withoutFields(head.fields, BODY_HEADERS);
+    fields.push(...this.#guard.fields);
+    if (bodyBytes !== undefined) fields.push('content-length', String(bodyBytes));
+    this.#out.begin(head.status, fields, head.reason);
+  }
+}
+
+const BODY_HEADERS = ['content-length', 'content-encoding'];
+
+function toBytes(text: string): Buffer {
+  return Buffer.from(text, 'latin1');
+}

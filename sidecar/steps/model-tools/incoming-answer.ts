@@ -1,0 +1,157 @@
+// Splits a provider's answer into passages while it arrives: text without tool calls, and the events of each call,
+// grouped.
+
+import type { JsonObject } from '../../protocol/json/json.ts';
+import { type EventFraming, framingOf, parseEvent } from '../../protocol/tool-calls/framing.ts';
+import { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
+import {
+  type ModelAnswer,
+  type ToolCall,
+  type ToolCallReader,
+  type ToolDialect,
+  UnreadableAnswer,
+} from '../../protocol/tool-calls/tool-dialect.ts';
+
+/**
+ * Up to this size an answer is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
+ * far less memory.
+ */
+const MAX_UNREAD_BYTES = 256 * 1_024;
+
+/** The most tool calls in one answer. Each costs a decision, and a file if it is withheld. */
+export const MAX_CALLS = 1_024;
+
+/** Consecutive frames, and the complete calls in them. */
+export type Passage = {
+  text: string;
+  readonly calls: ToolCall[];
+  /** The events in which the calls were found, with their frames. */
+  readonly events: [frame: string, event: JsonObject][];
+};
+
+/** Text is latin1. `push` and `end` throw UnreadableAnswer. */
+export class IncomingAnswer {
+  readonly providerCalls = new ProviderCalls();
+  readonly #dialect: ToolDialect;
+  readonly #maxBytes: number;
+  #framing: EventFraming | undefined;
+  #finder: ToolCallReader | undefined;
+  #assembler: ToolCallReader | undefined;
+  /** The start of an incomplete frame. */
+  #tail = '';
+  /** The passage of calls that are not yet complete. */
+  #open: Passage | undefined;
+  /** The text that the assembler has not read. */
+  #unread = '';
+  #bytes = 0;
+  #calls = 0;
+
+  /** `maxBytes` bounds one event, the events of one call, and an answer that the sidecar can continue from. */
+  constructor(dialect: ToolDialect, maxBytes: number) {
+    this.#dialect = dialect;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Known from the first passage that is not blank. */
+  get framing(): EventFraming | undefined {
+    return this.#framing;
+  }
+
+  /** Some received text is not yet in a passage. */
+  get isKeeping(): boolean {
+    return this.#tail !== '' || this.#open !== undefined;
+  }
+
+  /**
+   * The fast path for nearly every piece of a stream: complete frames without a call. For any other piece it does
+   * nothing and returns false.
+   */
+  pass(piece: string): boolean {
+    if (this.isKeeping || !this.#framing?.endsFrame(piece) || this.#mayHaveCall(piece)) return false;
+    this.#keepUnread(piece);
+    return true;
+  }
+
+  /** Returns the passages that this piece completes. All passages together are the body. */
+  push(piece: string): Passage[] {
+    this.#framing ??= framingOf(piece, this.#dialect);
+    const end = this.#framing?.cut(piece) ?? 0;
+    const whole = end === 0 ? '' : this.#tail + piece.slice(0, end);
+    this.#tail = end === 0 ? this.#tail + piece : piece.slice(end);
+    const passages = this.#take(whole);
+    if (this.#tail.length + (this.#open?.text.length ?? 0) > this.#maxBytes)
+      throw new UnreadableAnswer(`it is larger than --max-body (${this.#maxBytes} bytes)`);
+    return passages;
+  }
+
+  /** Returns the remaining passages. */
+  end(): Passage[] {
+    const passages = this.#take(this.#tail);
+    this.#open?.calls.push(...this.#count(this.#finder?.end() ?? []));
+    if (this.#open !== undefined) passages.push(this.#open);
+    this.#tail = '';
+    this.#open = undefined;
+    return passages;
+  }
+
+  /** Assembles everything that has arrived. */
+  assemble(): ModelAnswer {
+    this.#assembler ??= this.#dialect.createReader();
+    const framing = this.#framing;
+    for (const frame of framing?.split(this.#unread) ?? [])
+      this.#assembler.read(parseEvent(framing?.dataOf(frame) ?? '') ?? {});
+    this.#unread = '';
+    const { answer } = this.#assembler;
+    return this.#bytes > this.#maxBytes ? { ...answer, canContinue: false } : answer;
+  }
+
+  #keepUnread(text: string): void {
+    if (this.#unread.length > MAX_UNREAD_BYTES) this.assemble();
+    this.#bytes += text.length;
+    if (this.#bytes <= this.#maxBytes) this.#unread += text;
+  }
+
+  #take(text: string): Passage[] {
+    if (text === '') return [];
+    this.#keepUnread(text);
+    const framing = this.#framing;
+    if (framing === undefined || !this.#mayHaveCall(text)) return [toPassage(text)];
+    const passages: Passage[] = [];
+    for (const frame of framing.split(text)) {
+      const last = passages.at(-1);
+      if (this.#mayHaveCall(frame)) this.#read(frame, framing, passages);
+      else if (last?.calls.length === 0) last.text += frame;
+      else passages.push(toPassage(frame));
+    }
+    return passages;
+  }
+
+  #count(calls: ToolCall[]): ToolCall[] {
+    this.#calls += calls.length;
+    if (this.#calls > MAX_CALLS) throw new UnreadableAnswer(`it has more than ${MAX_CALLS} of them`);
+    return calls;
+  }
+
+  #mayHaveCall(text: string): boolean {
+    return this.#open !== undefined || this.#dialect.marker.test(this.#framing?.reveal?.(text) ?? text);
+  }
+
+  #read(frame: string, framing: EventFraming, passages: Passage[]): void {
+    const passage = this.#open ?? toPassage('');
+    const data = framing.dataOf(frame);
+    const event = parseEvent(data);
+    if (event === undefined && data.trimStart().startsWith('{'))
+      throw new UnreadableAnswer('it is not valid JSON');
+    this.#finder ??= this.#dialect.createReader(this.providerCalls);
+    const calls = this.#count(this.#finder.read(event ?? {}));
+    passage.text += frame;
+    passage.calls.push(...calls);
+    if (event !== undefined && calls.length > 0) passage.events.push([frame, event]);
+    this.#open = this.#finder.isInCall ? passage : undefined;
+    if (this.#open === undefined) passages.push(passage);
+  }
+}
+
+function toPassage(text: string): Passage {
+  return { text, calls: [], events: [] };
+}

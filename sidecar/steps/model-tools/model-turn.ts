@@ -1,0 +1,265 @@
+// Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
+// answer. If all of them are withheld, it asks the model again.
+
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { AdmissionContext } from '../../call/admission.ts';
+import { denial, malformed } from '../../call/denials.ts';
+import type { RecordedDenial } from '../../call/deny.ts';
+import type { CallFacts } from '../../protocol/protocol.ts';
+import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
+import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
+import type { ModelAnswer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
+import type { Withholding } from './answer-filter.ts';
+import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
+import type { RecordStore } from './record-store.ts';
+import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
+import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
+
+/** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
+const MAX_ASKED_AGAIN = 3;
+
+/** The most tools that the `flyball-tools-removed` header lists. */
+const MAX_NAMED = 32;
+
+export type TurnContext = AdmissionContext & {
+  readonly withheld: RecordStore;
+  readonly maxBodyBytes: number;
+};
+
+/** The exchange that a turn belongs to. */
+export type TurnHost = {
+  readonly agent: string;
+  readonly response: ResponseWriter;
+  /** The request fetches a response that the provider has stored, possibly several times. */
+  readonly isFetched: boolean;
+  toCaller(): ModelCaller;
+  /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
+  ask(toBody: () => Buffer | Denial): void;
+  /** Responds with the denial, or destroys the response if it has started. */
+  fail(denial: Denial): void;
+};
+
+export class ModelTurn implements ResponseGuard {
+  readonly dialect: ToolDialect;
+  readonly maxBytes: number;
+  /** The writer for the provider's responses. */
+  readonly response: GuardedResponse;
+  readonly #context: TurnContext;
+  readonly #host: TurnHost;
+  readonly #memory: WithheldMemory;
+  /** The names of each tool that the provider runs for every answer. */
+  #alwaysRun: (readonly string[])[] = [];
+  /** The tools that were removed from the request. */
+  readonly #removed = new Set<string>();
+  #decisions: ToolDecisions | undefined;
+  #body: Buffer | undefined;
+  #document: RequestDocument | undefined;
+  #facts: CallFacts | undefined;
+  /** The request carries tool results that the provider's stored conversation was waiting for. */
+  #settlesConversation = false;
+  #firstId: string | undefined;
+  #asksLeft = 0;
+  /** The answer may be fetched again. */
+  #isPolled: boolean;
+  /** The number of tool calls in the latest answer. */
+  #calls = 0;
+  #denied: DeniedToolCall[] = [];
+
+  constructor(context: TurnContext, dialect: ToolDialect, host: TurnHost) {
+    this.#context = context;
+    this.#host = host;
+    this.#isPolled = host.isFetched;
+    this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
+    this.dialect = dialect;
+    this.maxBytes = context.maxBodyBytes;
+    this.response = new GuardedResponse(host.response, this);
+  }
+
+  get isWatching(): boolean {
+    return !this.#context.governor.active.enforcesTools;
+  }
+
+  get fields(): Fields {
+    const removed = [...this.#removed].slice(0, MAX_NAMED);
+    return removed.length === 0 ? NO_FIELDS : ['flyball-tools-removed', removed.join(', ')];
+  }
+
+  /** A tool call is waiting for its limits. */
+  get isHeld(): boolean {
+    return this.#decisions?.isHeld === true;
+  }
+
+  /** The answer must pass through `response`. */
+  get isGuarded(): boolean {
+    return this.#context.governor.active.seesModelTools || this.#settlesConversation;
+  }
+
+  /**
+   * Returns the body to send, which is `body` itself if nothing changes, or a denial. Without this call the model is
+   * never asked again.
+   */
+  prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
+    this.#body = body;
+    this.#facts = facts;
+    this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
+    this.#isPolled = isBackground;
+    return this.#toBody(body, () => this.#restore(body, facts.previousAnswer ?? facts.conversation));
+  }
+
+  /** The request after `edit`, without the tools that may not be offered now. */
+  #toBody(body: Buffer, edit?: () => void): Buffer | Denial {
+    try {
+      edit?.();
+      return this.#filterOffers(body) ?? this.#document?.toBytes() ?? body;
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      return malformed('The history has too many parts to be checked for tool calls: shorten it.');
+    }
+  }
+
+  decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void {
+    const callsBefore = this.#calls;
+    this.#calls += calls.length;
+    const due = this.#host.isFetched ? calls.filter(({ part }) => !this.#memory.wasAllowed(part)) : calls;
+    this.#decider.decide(due, (denials) => {
+      const denialOf = new Map(due.map((call, at) => [call, denials[at]]));
+      for (const [{ part }, recorded] of denialOf)
+        if (this.#isPolled && recorded === undefined) this.#memory.keepAllowed(part);
+      decided(
+        calls.map((call, at) => {
+          const recorded = denialOf.get(call);
+          return recorded && this.#withhold(call, callsBefore + at, recorded);
+        }),
+      );
+    });
+  }
+
+  answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
+    const ran = this.#host.isFetched ? [] : [...latest.providerCalls.list(), ...this.#alwaysRun];
+    if (ran.length > 0) this.#decider.charge(ran);
+    const denied = this.#denied.splice(0);
+    const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
+    this.#calls = 0;
+    if (denied.length === 0 && this.#firstId === undefined && !this.#settlesConversation) return false;
+    try {
+      const answer = latest.assemble();
+      const asksAgain =
+        isWhole &&
+        isNoneLeft &&
+        answer.canContinue &&
+        this.#asksLeft > 0 &&
+        !this.#context.admissions.isDraining;
+      this.#remember(answer, denied, asksAgain);
+      if (asksAgain) this.#askAgain(answer, denied);
+      return asksAgain;
+    } catch (error) {
+      // The JSON nests too deeply to be serialized. The agent gets the notices instead.
+      if (error instanceof RangeError) return false;
+      throw error;
+    }
+  }
+
+  fail(cause: string): void {
+    this.#decisions?.abandon();
+    const detail = `The answer cannot be checked for tool calls: ${cause}.`;
+    this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
+  }
+
+  /** Called when the response has ended or the client has disconnected. */
+  close(): void {
+    this.#decisions?.abandon();
+    this.response.close();
+  }
+
+  get #decider(): ToolDecisions {
+    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller());
+    return this.#decisions;
+  }
+
+  /** Created lazily, because most requests are never inspected. A request that was not read has no fields. */
+  get #request(): RequestDocument {
+    this.#document ??= new RequestDocument(this.#body ?? Buffer.from('{}'));
+    return this.#document;
+  }
+
+  #restore(body: Buffer, keptId: string | undefined): void {
+    if (body.includes(NOTICE_MARKER) || this.#memory.hasUnmarked)
+      this.dialect.restore(this.#request, this.#memory);
+    const continuation = keptId === undefined ? undefined : this.#memory.continuationOf(keptId);
+    if (continuation === undefined) return;
+    this.dialect.resume?.(this.#request, continuation);
+    this.#settlesConversation = keptId === this.#facts?.conversation && continuation.results.length > 0;
+  }
+
+  #filterOffers(body: Buffer): Denial | undefined {
+    const { seesModelTools, policies } = this.#context.governor.active;
+    const { hidesTools } = policies.toolPolicies;
+    const isUnbounded = this.#facts?.isUnbounded;
+    const { offerMarker } = this.dialect;
+    if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
+      return undefined;
+    // Not stored in `#decisions`, because the model that makes the calls is chosen later.
+    const offers = new ToolDecisions(this.#context, this.#host.toCaller());
+    this.#alwaysRun = [];
+    let ofFirst: Denial | undefined;
+    let ofForced: Denial | undefined;
+    const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
+      if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
+      const offerDenial = offers.denialOf(offer);
+      if (offerDenial === undefined) return true;
+      this.#removed.add(toPlainName(offer.names[0] ?? ''));
+      ofFirst ??= offerDenial;
+      if (isForced) ofForced ??= offerDenial;
+      return false;
+    });
+    const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
+    const advice = 'The request forces this tool: let the model choose.';
+    return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };
+  }
+
+  #withhold(
+    { part, names: [tool = ''] }: ToolCall,
+    callsBefore: number,
+    recorded: RecordedDenial,
+  ): Withholding {
+    // A notice cannot contain brackets.
+    const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
+    const notice = this.dialect.wantsJson(this.#request)
+      ? undefined
+      : createNotice(tool, { ...recorded.denial, detail }, recorded.decisionId);
+    this.#denied.push({
+      part,
+      callsBefore,
+      notice,
+      result: this.dialect.toResult(part, toErrorText(tool, recorded.denial)),
+    });
+    return { notice };
+  }
+
+  #remember(answer: ModelAnswer, denied: readonly DeniedToolCall[], asksAgain: boolean): void {
+    // After an empty answer, the provider still waits for the tool results of the previous one.
+    if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
+    this.#firstId ??= answer.id;
+    this.#memory.keep(denied, answer, asksAgain);
+    if (this.dialect.resume === undefined) return;
+    // The agent has already received the answers that followed the one that it now fetches.
+    const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
+    if (kept !== undefined && kept.answerId !== answer.id) return;
+    const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
+    this.#memory.keepContinuation(this.#facts?.conversation ?? this.#firstId, continuation);
+  }
+
+  #askAgain(answer: ModelAnswer, denied: readonly DeniedToolCall[]): void {
+    this.#asksLeft -= 1;
+    this.dialect.askAgain(
+      this.#request,
+      answer,
+      denied.map(({ result }) => result),
+    );
+    // Let the finished call settle first, because it may hold the only slot.
+    queueMicrotask(() => this.#host.ask(() => this.#toBody(this.#body ?? NO_BYTES)));
+  }
+}

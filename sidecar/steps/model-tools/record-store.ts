@@ -1,0 +1,167 @@
+// A bounded LRU store of small JSON records. They are kept in memory and, if there is a folder, in one file each.
+// Several processes may share the folder. A record that cannot be written or read is treated as absent.
+
+import { hash } from 'node:crypto';
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { makeFolderSync } from '../../../runtime/make-folder.ts';
+import { mapOf, parseExactly } from '../../protocol/json/json.ts';
+
+const FORMAT = 1;
+
+/** The bound in memory, and separately on disk. The state volume of a pod has 64 MiB. */
+const MAX_BYTES = 16 * 1_024 * 1_024;
+const MAX_RECORD_BYTES = 1_024 * 1_024;
+/** The disk space that a small file takes. */
+const BLOCK_BYTES = 4_096;
+const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
+/** How often a file is marked as used. */
+const TOUCH_MS = 60_000;
+
+type Entry = { readonly text: string; touchedWallMs: number };
+
+export class RecordStore {
+  readonly #folder: string | undefined;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #entries = new Map<string, Entry>();
+  #memoryBytes = 0;
+  #diskBytes = 0;
+  #hasWarned = false;
+
+  /** The folder is created when the first record is written. */
+  constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
+    this.#folder = folder;
+    this.#clock = clock;
+    this.#log = log;
+    if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
+  }
+
+  /** True if this process knows of no record. */
+  get isEmpty(): boolean {
+    return this.#memoryBytes === 0 && this.#diskBytes === 0;
+  }
+
+  /** Returns the record, or undefined. */
+  get(key: string): unknown {
+    const entry = this.#entries.get(key) ?? this.#read(key);
+    if (entry === undefined) return undefined;
+    this.#keep(key, entry);
+    this.#touch(key, entry);
+    const { format, record } = mapOf(parseExactly(entry.text));
+    return format === FORMAT ? record : undefined;
+  }
+
+  /**
+   * Stores a record. `stored` is the form that is written to disk; it is also kept in memory if `record` is too large.
+   */
+  set(key: string, record: unknown, stored = record): void {
+    const whole = JSON.stringify({ format: FORMAT, record });
+    const text = JSON.stringify({ format: FORMAT, record: stored });
+    if (sizeOf(text) > MAX_RECORD_BYTES) return;
+    this.#keep(key, {
+      text: sizeOf(whole) > MAX_RECORD_BYTES ? text : whole,
+      touchedWallMs: this.#clock.wallMs(),
+    });
+    const folder = this.#folder;
+    if (folder === undefined) return;
+    this.#try(() => {
+      makeFolderSync(folder);
+      writeWhole(fileOf(folder, key), text);
+      this.#diskBytes += sizeOf(text);
+      if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
+    });
+  }
+
+  #keep(key: string, entry: Entry): void {
+    this.#forget(key);
+    this.#entries.set(key, entry);
+    this.#memoryBytes += sizeOf(entry.text);
+    for (const oldest of this.#entries.keys()) {
+      if (this.#memoryBytes <= MAX_BYTES) break;
+      this.#forget(oldest);
+    }
+  }
+
+  #forget(key: string): void {
+    this.#memoryBytes -= sizeOf(this.#entries.get(key)?.text ?? '');
+    this.#entries.delete(key);
+  }
+
+  #read(key: string): Entry | undefined {
+    return this.#withFile(key, (file) => ({ text: readFileSync(file, 'utf8'), touchedWallMs: 0 }));
+  }
+
+  #touch(key: string, entry: Entry): void {
+    const wallMs = this.#clock.wallMs();
+    if (wallMs - entry.touchedWallMs < TOUCH_MS) return;
+    entry.touchedWallMs = wallMs;
+    this.#withFile(key, (file) => utimesSync(file, wallMs / 1_000, wallMs / 1_000));
+  }
+
+  #withFile<Result>(key: string, use: (file: string) => Result): Result | undefined {
+    const file = this.#folder && fileOf(this.#folder, key);
+    return file && existsSync(file) ? this.#try(() => use(file)) : undefined;
+  }
+
+  /** Evicts files down to 90 % of the bound, so that pruning is rare. */
+  #prune(folder: string): void {
+    const files = readdirSync(folder).flatMap((name) => {
+      const stats = statSync(join(folder, name), { throwIfNoEntry: false });
+      return stats?.isFile() ? [{ name, bytes: toBlocks(stats.size), usedMs: stats.mtimeMs }] : [];
+    });
+    this.#diskBytes = 0;
+    for (const { name, bytes, usedMs } of files.sort((a, b) => b.usedMs - a.usedMs)) {
+      const isKept =
+        this.#diskBytes + bytes <= 0.9 * MAX_BYTES && this.#clock.wallMs() - usedMs < MAX_UNUSED_MS;
+      if (isKept) this.#diskBytes += bytes;
+      else rmSync(join(folder, name), { force: true });
+    }
+  }
+
+  #try<Result>(step: () => Result): Result | undefined {
+    try {
+      return step();
+    } catch (error) {
+      if (!this.#hasWarned)
+        this.#log.warn('withheld tool calls cannot be kept on disk: a restart forgets them', { error });
+      this.#hasWarned = true;
+      return undefined;
+    }
+  }
+}
+
+/** Writes the file atomically. On a full disk, each attempt would otherwise leave an empty file. */
+function writeWhole(file: string, text: string): void {
+  const draft = `${file}.${process.pid}`;
+  try {
+    writeFileSync(draft, text, { mode: 0o600 });
+    renameSync(draft, file);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  }
+}
+
+function fileOf(folder: string, key: string): string {
+  return join(folder, `${hash('sha256', key)}.json`);
+}
+
+function sizeOf(text: string): number {
+  return toBlocks(Buffer.byteLength(text));
+}
+
+function toBlocks(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
+}

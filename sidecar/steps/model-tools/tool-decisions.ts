@@ -1,0 +1,228 @@
+// Decides the tools of one model call: those that the request offers, those that the answer calls, and those that the
+// provider ran.
+
+import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { createToolCost } from '../../../core/call/cost.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import { actualOf } from '../../../core/decide/settlement.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { Admission, type AdmissionContext } from '../../call/admission.ts';
+import type { AllowedCall, CallSettlement } from '../../call/allowed-call.ts';
+import type { CallRequest, UnqueuedRequest } from '../../call/call-request.ts';
+import { USUAL_PATIENCE_MS } from '../../call/deadline.ts';
+import { malformed } from '../../call/denials.ts';
+import { deny, type RecordedDenial } from '../../call/deny.ts';
+import { cleanId } from '../../identity/identity.ts';
+import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
+import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
+import { type NamedCall, unwrap } from '../../protocol/tool-calls/wrappers.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+
+/** The sidecar cannot see how long such a tool runs, so it charges no time. */
+const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
+
+const HANDED_OVER: CallSettlement = {
+  actual: actualOf({ kind: 'ran', ranMs: 0 }),
+  outcome: 'complete',
+  status: 200,
+  failure: undefined,
+  usage: undefined,
+  spendMicros: undefined,
+  estimated: false,
+  estimateError: undefined,
+};
+
+const UNREADABLE = malformed(
+  'The tool that it calls cannot be checked. Send valid JSON, and in a program write the name of each tool where it is called.',
+);
+
+const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
+
+/** Who calls the model. */
+export type ModelCaller = {
+  readonly call: Call;
+  readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs' | 'personWaitMs'>;
+  readonly connection: Messages['connection'];
+  readonly openClaw?: OpenClawCall | undefined;
+};
+
+/** One tool call of an answer. A wrapper stands for itself and for the calls inside it. */
+type AnsweredCall = {
+  readonly toolCall: ToolCall;
+  denied?: RecordedDenial | undefined;
+  /** Set once it is allowed: its calls, each with the limits that have counted it. */
+  counted?: readonly CallRequest[];
+  /** Those of `counted` that a person has approved. */
+  approved?: readonly CallRequest[];
+};
+
+export class ToolDecisions {
+  readonly #context: AdmissionContext;
+  readonly #caller: ModelCaller;
+  /** One for all calls, because they share the client's timeout. */
+  readonly #admission: Admission;
+
+  constructor(context: AdmissionContext, caller: ModelCaller) {
+    this.#context = context;
+    this.#caller = caller;
+    this.#admission = new Admission(context);
+  }
+
+  get isHeld(): boolean {
+    return this.#admission.isHeld;
+  }
+
+  /**
+   * Decides calls that reach the agent together, each on its own. Calls `decided` once, synchronously or later, with the
+   * denial of each call; a call without one is allowed and counted. Rules that arrive while one call is held apply to
+   * the calls before it too.
+   */
+  decide(toolCalls: readonly ToolCall[], decided: (denials: (RecordedDenial | undefined)[]) => void): void {
+    const calls: AnsweredCall[] = toolCalls.map((toolCall) => ({ toolCall }));
+    const decideAll = (due: AnsweredCall[], hasWaited: boolean): void => {
+      for (let call = due.shift(); call !== undefined; call = due.shift())
+        if (!this.#decideOne(call, () => decideAll(due, true))) return;
+      const outdated = hasWaited ? calls.filter((call) => this.#isOutdated(call)) : [];
+      if (outdated.length > 0) decideAll(outdated, false);
+      else decided(calls.map(({ denied }) => denied));
+    };
+    decideAll([...calls], false);
+  }
+
+  /** False if the call waits. `next` is then called when it is decided. */
+  #decideOne(answered: AnsweredCall, next: () => void): boolean {
+    const { toolCall } = answered;
+    const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
+    if (inner === undefined && this.#context.governor.active.enforcesTools) {
+      const call = this.#toCall({ names: toolCall.names, args: undefined });
+      answered.denied = deny(this.#context, { call, denial: UNREADABLE });
+      return true;
+    }
+    const requests =
+      answered.counted ?? [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(call));
+    let isLater = false;
+    this.#admission.submit({
+      requests,
+      decided: (result) => {
+        if (result.kind === 'allowed') this.#handOver(answered, requests, result.allowed);
+        else
+          answered.denied = {
+            ...result.recorded,
+            denial: this.#withHint(result.recorded.denial, inner ?? []),
+          };
+        if (isLater) next();
+      },
+    });
+    isLater = this.#admission.isHeld;
+    return !isLater;
+  }
+
+  #handOver(answered: AnsweredCall, requests: readonly CallRequest[], allowed: readonly AllowedCall[]): void {
+    const { admissions } = this.#context;
+    answered.counted = requests.map((request, at) => ({
+      ...request,
+      countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
+    }));
+    // The person may have approved only a budget. Then no rule holds the call once it is counted.
+    answered.approved = answered.counted.filter(
+      (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
+    );
+    for (const call of allowed) call.settle(HANDED_OVER);
+  }
+
+  /** Whether an allowed call would not be allowed at once under the rules that are active now. */
+  #isOutdated({ denied, counted = [], approved = [] }: AnsweredCall): boolean {
+    const objects = (request: CallRequest): boolean => {
+      const { kind } = this.#context.admissions.preview(request);
+      return kind === 'deny' || (kind === 'hold' && !approved.includes(request));
+    };
+    return denied === undefined && counted.some(objects);
+  }
+
+  /**
+   * The reason to remove this tool from the request; undefined if it may stay. Tools that the provider runs are checked
+   * now, because they cannot be withheld later.
+   */
+  denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
+    const { toolPolicies } = this.#context.governor.active.policies;
+    if (!isRunByProvider) {
+      if (!toolPolicies.hidesTools) return undefined;
+      const [tool] = unwrap({ names, args: undefined }, this.#caller.openClaw).outer;
+      const restriction = tool && toolPolicies.restrictionOf(this.#toCall(tool));
+      return restriction?.hides ? restriction.denial : undefined;
+    }
+    const preview = this.#context.admissions.preview(this.#toRequest(names));
+    return preview.kind === 'deny' ? preview.denial : undefined;
+  }
+
+  /** Charges the calls that the provider has run. Each is given by the names of its tool. */
+  charge(calls: readonly (readonly string[])[]): void {
+    const byTool = new Map<string, [readonly string[], number]>();
+    for (const names of calls) {
+      const key = names.join('\n');
+      byTool.set(key, [names, 1 + (byTool.get(key)?.[1] ?? 0)]);
+    }
+    for (const [names, count] of byTool.values())
+      this.#context.governor.charge(this.#toRequest(names), count);
+  }
+
+  /** Called when the client has disconnected. */
+  abandon(): void {
+    this.#admission.abandon();
+  }
+
+  /** The model reads that the wrapper was not run, so it is told what to change inside it. */
+  #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
+    if (denial.class !== 'FORBIDDEN') return denial;
+    const calls = inner.map((call) => this.#toCall(call));
+    const { toolPolicies } = this.#context.governor.active.policies;
+    const restricted = calls.find((call) => toolPolicies.restrictionOf(call) !== undefined);
+    const hints = [
+      ...(restricted === undefined ? [] : [`It calls ${restricted.tool}, which is restricted.`]),
+      ...(calls.some(({ args }) => args === undefined) ? [COMPUTED] : []),
+    ];
+    return { ...denial, detail: [denial.detail, ...hints].join(' ') };
+  }
+
+  #toHeldRequest(named: NamedCall): CallRequest {
+    const call = this.#toCall(named);
+    const { hold, connection } = this.#caller;
+    const patienceMs = hold.patienceMs ?? (hold.isPatient ? hold.maxHoldMs : USUAL_PATIENCE_MS);
+    return {
+      call,
+      cost: COST,
+      metering: 'complete',
+      isPatient: true,
+      isHeldFirst: true,
+      maxHoldMs: hold.maxHoldMs,
+      patienceMs,
+      personWaitMs: hold.personWaitMs ?? patienceMs,
+      toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
+    };
+  }
+
+  #toRequest(names: readonly string[]): UnqueuedRequest {
+    return { call: this.#toCall({ names, args: undefined }), cost: COST, metering: 'complete', maxHoldMs: 0 };
+  }
+
+  #toCall({ names, args, isWrapper = false }: NamedCall): Call {
+    const toolNames = names.map(cleanId);
+    const tool = toolNames[0] ?? UNKNOWN;
+    return {
+      ...this.#caller.call,
+      kind: 'Tool',
+      isFromModel: true,
+      isWrapper,
+      tool,
+      toolNames,
+      args,
+      method: '',
+      path: '',
+      maxOutputTokens: 0,
+    };
+  }
+}
+
+function digestOf({ agent, user, session, tool }: Call): number {
+  return hashString(`${agent}\n${user}\n${session}\n${tool}`);
+}

@@ -1,0 +1,120 @@
+// Remembers withheld tool calls, so that later requests can restore them in the history.
+
+import { hash } from 'node:crypto';
+import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../protocol/json/json.ts';
+import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
+import type {
+  Continuation,
+  ModelAnswer,
+  ToolDialect,
+  WithheldCall,
+  WithheldCalls,
+} from '../../protocol/tool-calls/tool-dialect.ts';
+import type { RecordStore } from './record-store.ts';
+
+/**
+ * The most lookups for one request; more than the store holds. Each may read the disk, which blocks all other calls.
+ */
+const MAX_LOOKUPS = 10_000;
+
+/** A call that was just withheld. */
+export type DeniedToolCall = WithheldCall & { readonly notice: ToolNotice | undefined };
+
+/** The records are separate for each API, because one API would not accept the calls of another. */
+export class WithheldMemory implements WithheldCalls {
+  readonly #store: RecordStore;
+  readonly #dialect: ToolDialect;
+  readonly #agent: string;
+  readonly #given = new Set<string>();
+  #hasUnmarked: boolean | undefined;
+
+  /** Create one for each request. */
+  constructor(store: RecordStore, dialect: ToolDialect, agent: string) {
+    this.#store = store;
+    this.#dialect = dialect;
+    this.#agent = agent;
+  }
+
+  get hasUnmarked(): boolean {
+    this.#hasUnmarked ??=
+      !this.#store.isEmpty && this.#store.get(this.#keyOf('unmarked', this.#agent)) === true;
+    return this.#hasUnmarked;
+  }
+
+  ofNotice(id: string): WithheldCall | undefined {
+    return this.#takeCalls(this.#keyOf('notice', id))[0];
+  }
+
+  behind(signature: string): WithheldCall[] {
+    return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
+  }
+
+  /** `id` is the id of an answer or a conversation, as the agent knows it. */
+  continuationOf(id: string): Continuation | undefined {
+    const record = this.#store.get(this.#keyOf('after', id));
+    return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
+  }
+
+  keepContinuation(id: string, continuation: Continuation): void {
+    this.#store.set(this.#keyOf('after', id), continuation);
+  }
+
+  /**
+   * Whether this call in a stored response was already allowed. It counts once, however often the response is fetched.
+   */
+  wasAllowed(call: JsonObject): boolean {
+    return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
+  }
+
+  keepAllowed(call: JsonObject): void {
+    this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
+  }
+
+  /** Keeps the withheld calls of one answer. */
+  keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
+    const { parts } = answer;
+    const ids = new Set(denied.map(({ part }) => part.id));
+    const records = new Map<string, WithheldCall[]>();
+    for (const [at, { notice, ...call }] of denied.entries()) {
+      const position = positionOf(call.part, parts);
+      const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
+      const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
+      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
+      if (key !== undefined) records.set(key, [...(records.get(key) ?? []), { ...call, partsAfter }]);
+    }
+    const toStored = (call: WithheldCall): WithheldCall => ({
+      ...call,
+      part: this.#dialect.toStored(call.part, answer),
+    });
+    for (const [key, calls] of records) this.#store.set(key, calls, calls.map(toStored));
+    if (denied.some(({ notice }) => notice === undefined))
+      this.#store.set(this.#keyOf('unmarked', this.#agent), true);
+  }
+
+  /**
+   * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
+   */
+  #keyBehind(part: JsonObject = {}): string | undefined {
+    const signature = this.#dialect.signatureOf(part);
+    return signature === '' ? undefined : this.#keyOf('behind', signature);
+  }
+
+  #takeCalls(key: string): WithheldCall[] {
+    if (this.#given.has(key) || this.#given.size >= MAX_LOOKUPS) return [];
+    this.#given.add(key);
+    return listOf(this.#store.get(key)).filter(isWithheldCall);
+  }
+
+  #keyOf(kind: 'notice' | 'behind' | 'after' | 'allowed' | 'unmarked', id: string): string {
+    return `${this.#dialect.name} ${kind} ${hash('sha256', id)}`;
+  }
+}
+
+/** A call without an id counts as the last part. */
+function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
+  return parts.findLastIndex(({ id }) => call.id === undefined || id === call.id);
+}
+
+function isWithheldCall(value: unknown): value is WithheldCall {
+  return isMap(value) && isMap(value.part) && isMap(value.result) && typeof value.callsBefore === 'number';
+}

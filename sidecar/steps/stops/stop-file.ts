@@ -1,0 +1,127 @@
+// The stops of one user on one machine: a file with one line per stop or resume, which all of the user's flyball
+// processes watch. Each line is appended in one write, so writers need no lock and the file is also the history.
+//
+// While the disk is full, lines go to a spare file in shared memory, which counts as the end of the file. The next
+// line that finds room takes them along.
+
+import type { Stats } from 'node:fs';
+import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isOutOfSpace } from '../../../common/state-file/full-disk.ts';
+import { appendLines, parseJsonLines } from '../../../common/state-file/json-lines.ts';
+import { isMissing } from '../../../common/state-file/replace-file.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import { applyAction, parseAction, type StopAction, toActionData } from '../../../core/stops/stop-action.ts';
+import type { Log } from '../../../runtime/log.ts';
+
+/** The interval for polling the file. */
+const POLL_MS = 200;
+
+/** On Linux a file system in memory. /tmp is often on the same disk as the state folder. */
+const MEMORY = '/dev/shm';
+
+export class StopFile {
+  readonly path: string;
+  readonly #sparePath: string;
+
+  /** `folder`: the user's state folder. */
+  constructor(folder: string) {
+    this.path = join(folder, 'stops.jsonl');
+    this.#sparePath = join(MEMORY, `flyball-stops-${process.getuid?.()}-${hashString(this.path)}.jsonl`);
+  }
+
+  /**
+   * Every act, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
+   */
+  async read(): Promise<StopAction[]> {
+    const { saved, unsaved } = await this.#texts();
+    return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAction(value) ?? []);
+  }
+
+  /** Resolves to where the act is now. On the disk it is durable. Rejects with the system's error. */
+  async append(action: StopAction): Promise<'disk' | 'memory'> {
+    const { saved, unsaved } = await this.#texts();
+    const line = `${JSON.stringify(toActionData(action))}\n`;
+    // A crash or an editor may have left a line open.
+    const start = /[^\n]/.test(saved.slice(-1)) ? '\n' : '';
+    try {
+      await appendLines(this.path, start + unsaved + line, { flush: true });
+    } catch (error) {
+      if (isOutOfSpace(error) && (await this.#appendSpare(line))) return 'memory';
+      throw error;
+    }
+    if ((await this.#findSpare()) !== undefined) await rm(this.#sparePath, { force: true });
+    return 'disk';
+  }
+
+  /**
+   * Calls `changed` with all acts before it resolves, and whenever the file changes. While the file is unreadable the
+   * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
+   */
+  async watch(
+    changed: (actions: readonly StopAction[]) => void,
+    log: Pick<Log, 'warn'>,
+  ): Promise<() => void> {
+    let version = versionOf(undefined, undefined);
+    let isFailing = false;
+    let isWatching = true;
+    const poll = async (): Promise<void> => {
+      if (!isWatching) return;
+      try {
+        const found = await stat(this.path).catch(orWhenMissing(undefined));
+        const now = versionOf(found, await this.#findSpare());
+        if (now !== version) changed(await this.read());
+        version = now;
+        isFailing = false;
+      } catch (error) {
+        if (!isFailing) log.warn('stops cannot be read: they stay as they are', { file: this.path, error });
+        isFailing = true;
+      }
+      setTimeout(poll, POLL_MS).unref();
+    };
+    await poll();
+    return () => {
+      isWatching = false;
+    };
+  }
+
+  /** The spare file is read first, so that lines that move meanwhile are seen, and seen once. */
+  async #texts(): Promise<{ readonly saved: string; readonly unsaved: string }> {
+    const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(orWhenMissing(''));
+    const spare = (await this.#findSpare()) === undefined ? '' : await read(this.#sparePath);
+    const saved = await read(this.path);
+    return { saved, unsaved: saved.includes(spare) ? '' : spare };
+  }
+
+  /** Any user can create a file of that name, and it must then neither stop nor resume anything. */
+  async #findSpare(): Promise<Stats | undefined> {
+    const found = await lstat(this.#sparePath).catch(() => undefined);
+    const isOwn = found?.isFile() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
+    return isOwn ? found : undefined;
+  }
+
+  /** False if that fails too. */
+  async #appendSpare(line: string): Promise<boolean> {
+    const flag = (await this.#findSpare()) === undefined ? 'ax' : 'a';
+    return appendFile(this.#sparePath, line, { flag, mode: 0o600 }).then(
+      () => true,
+      () => false,
+    );
+  }
+}
+
+function versionOf(...files: readonly (Stats | undefined)[]): string {
+  return files.map((file) => file && `${file.ino} ${file.size} ${file.mtimeMs}`).join();
+}
+
+/** The stops that remain after these acts. Some may have expired since the last act. */
+export function replay(actions: readonly StopAction[]): StopAction[] {
+  return actions.reduce(applyAction, []);
+}
+
+function orWhenMissing<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (isMissing(error)) return value;
+    throw error;
+  };
+}

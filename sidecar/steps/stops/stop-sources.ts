@@ -1,0 +1,212 @@
+// Collects the stops from this machine and from the control plane, and makes them active in a sidecar.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Stop } from '../../../core/policy/stop-rule.ts';
+import { matchesGlob } from '../../../core/policy/value/glob.ts';
+import { type Quarantine, toQuarantineAction } from '../../../core/runaways/quarantine.ts';
+import { GuardedStops } from '../../../core/stops/guarded-stops.ts';
+import {
+  activeAt,
+  applyAction,
+  hasEffect,
+  isSameTarget,
+  type StopAction,
+} from '../../../core/stops/stop-action.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { ActiveRules, StopSource } from '../../call/active-rules.ts';
+import type { HostProgram } from '../../call/host-program.ts';
+import { replay, StopFile } from './stop-file.ts';
+
+type StopParts = Pick<
+  HostProgram,
+  'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'onEvent' | 'confirmation'
+>;
+
+/** Sends a quarantine to the control plane, if that is reachable. */
+type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
+
+/** The most active quarantines per process. It is bounded because each call is compared with each stop. */
+const MAX_QUARANTINES = 64;
+
+export class StopSources {
+  readonly #active: Pick<ActiveRules, 'setStops'>;
+  readonly #clock: Clock;
+  readonly #parts: StopParts;
+  readonly #control: Control | undefined;
+  /** The quarantines that this process started, including lifted ones. */
+  #quarantines: readonly StopAction[] = [];
+  /** The quarantines that neither the stop file nor the control plane has confirmed. */
+  #unconfirmed: readonly StopAction[] = [];
+  readonly #actions = new Map<StopSource, readonly StopAction[]>();
+  #inFile: readonly StopAction[] = [];
+  /** This machine's stops, if lifting one needs the confirmation code. */
+  #guarded: GuardedStops | undefined;
+
+  constructor(active: Pick<ActiveRules, 'setStops'>, clock: Clock, parts: StopParts, control?: Control) {
+    this.#active = active;
+    this.#clock = clock;
+    this.#parts = parts;
+    this.#control = control;
+  }
+
+  /** The stops from commands and the quarantines, but not the stops from policies. Some may have expired. */
+  get acts(): readonly StopAction[] {
+    return [...this.#unconfirmed, ...[...this.#actions.values()].flat()];
+  }
+
+  /** Whether there is room for one more quarantine. */
+  get mayQuarantine(): boolean {
+    return (this.#quarantines.at(-MAX_QUARANTINES)?.untilMs ?? 0) <= this.#clock.wallMs();
+  }
+
+  /**
+   * Starts a quarantine at once, and sends it to the control plane or the stop file. There `flyball stops` lists it and
+   * `resume` lifts it. If sending fails, it stays active here until it expires. A process that saves nothing keeps it
+   * in memory, where `resume` lifts it too.
+   */
+  quarantine(quarantine: Quarantine): Stop {
+    const { workload, recordFolder, log } = this.#parts;
+    const action = toQuarantineAction(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
+    this.#quarantines = [...activeAt(this.#quarantines, action.atMs), action];
+    this.#unconfirmed = [...activeAt(this.#unconfirmed, action.atMs), action];
+    this.#active.setStops('runaways', this.#unconfirmed);
+    if (this.#control !== undefined) this.#control.quarantine(quarantine);
+    else if (recordFolder === undefined) this.#applyUnsaved(action);
+    else
+      new StopFile(recordFolder)
+        .append(action)
+        .catch((error) => log.warn('a quarantine cannot be stored: it lasts until its end', { error }));
+    return action;
+  }
+
+  /** The command that lifts the quarantine of this id. */
+  toResume(runaway: string): string {
+    const flags = `--runaway ${runaway}`;
+    return (
+      this.#control?.toResume(`--namespace ${this.#parts.workload.tenant} ${flags}`) ??
+      `flyball resume ${flags}`
+    );
+  }
+
+  /** Watches this machine's stop file. Resolves once its stops are active. */
+  async watchMachine(lifecycle: Lifecycle): Promise<void> {
+    const { stopFolder, log, confirmation } = this.#parts;
+    if (stopFolder === undefined) return;
+    const end = await new StopFile(stopFolder).watch((actions) => this.#takeFile(actions), log);
+    if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
+    lifecycle.onStop('stops', end, 0);
+  }
+
+  /** The active stops that a line in the file cannot lift here. */
+  async listGuarded(): Promise<StopAction[]> {
+    await this.#readFile();
+    const guarded = this.#guarded === undefined ? [] : (this.#actions.get('machine') ?? []);
+    return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs());
+  }
+
+  /** Lifts the one of them that has this target. A person must have confirmed it. */
+  liftGuarded(action: StopAction): void {
+    this.#applyUnsaved({ ...action, kind: 'resume' });
+    this.#guarded?.lift(action.target);
+    this.#takeFile(this.#inFile);
+  }
+
+  /** Every act in the stop file as last read, oldest first. */
+  get machineActs(): readonly StopAction[] {
+    return this.#inFile;
+  }
+
+  /**
+   * Stores an act that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
+   * system's error. A process that saves nothing writes only to lift a stop that is in the file.
+   */
+  async actConfirmed(action: StopAction): Promise<void> {
+    const { stopFolder, recordFolder } = this.#parts;
+    if (stopFolder === undefined)
+      throw new Problem('UNAVAILABLE', 'There is no state folder for stops: set HOME or XDG_STATE_HOME.');
+    const file = new StopFile(stopFolder);
+    if (recordFolder === undefined) this.#applyUnsaved(action);
+    if (
+      recordFolder !== undefined ||
+      (action.kind === 'resume' && hasEffect(replay(await file.read()), action))
+    )
+      await file.append(action);
+    await this.#readFile();
+    if (action.kind === 'resume') this.#guarded?.lift(action.target);
+    this.#takeFile(this.#inFile);
+  }
+
+  get #unsaved(): readonly StopAction[] {
+    return this.#actions.get('unsaved') ?? [];
+  }
+
+  #applyUnsaved(action: StopAction): void {
+    this.setActions('unsaved', applyAction(this.#unsaved, action));
+  }
+
+  /**
+   * Reads the file without waiting for the poll. Otherwise a very recent stop would be seen only after it was lifted.
+   */
+  async #readFile(): Promise<void> {
+    const { stopFolder } = this.#parts;
+    if (stopFolder !== undefined)
+      this.#takeFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
+  }
+
+  #takeFile(actions: readonly StopAction[]): void {
+    this.#inFile = actions;
+    this.#guarded?.follow(actions);
+    this.setActions(
+      'machine',
+      this.#guarded?.stops.filter((stop) => this.#appliesHere(stop)) ?? replay(actions),
+    );
+    // A quarantine may have been stored and lifted between two polls.
+    this.#confirm((own) =>
+      actions.some(
+        (action) =>
+          isSameTarget(action.target, own.target) && action.untilMs >= own.untilMs && action.kind === 'stop',
+      ),
+    );
+  }
+
+  /** Whether the stop can match a call of this process. Lifting it should not need the code of an unaffected run. */
+  #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAction): boolean {
+    const { tenant, agents } = this.#parts.workload;
+    return (
+      matchesGlob(namespace, tenant) &&
+      (agents === undefined || [...agents].some((name) => matchesGlob(agent, name)))
+    );
+  }
+
+  /** Replaces all stops of one source, and reports each change. Stops for other namespaces are ignored. */
+  setActions(source: StopSource, all: readonly StopAction[]): void {
+    const { workload, onEvent } = this.#parts;
+    const wallMs = this.#clock.wallMs();
+    const before = activeAt(this.#actions.get(source) ?? [], wallMs);
+    const now = activeAt(all, wallMs).filter(({ target }) =>
+      matchesGlob(target.namespace ?? '*', workload.tenant),
+    );
+    this.#actions.set(source, now);
+    this.#active.setStops(source, now);
+    const find = (stops: readonly StopAction[], { target }: StopAction): StopAction | undefined =>
+      stops.find((other) => isSameTarget(other.target, target));
+    const isOwn = (stop: StopAction): boolean => find(this.#unconfirmed, stop) !== undefined;
+    for (const stop of before)
+      if (find(now, stop) === undefined) onEvent({ kind: 'stop-changed', stop, isLifted: true });
+    for (const stop of now)
+      if (!isOwn(stop) && !isDeepStrictEqual(find(before, stop), stop))
+        onEvent({ kind: 'stop-changed', stop, isLifted: false });
+    this.#confirm((own) => find(now, own) !== undefined);
+  }
+
+  /**
+   * Drops the local copy of confirmed quarantines. From now on the stop file or the control plane decides about them.
+   */
+  #confirm(isKept: (own: StopAction) => boolean): void {
+    if (!this.#unconfirmed.some(isKept)) return;
+    this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));
+    this.#active.setStops('runaways', this.#unconfirmed);
+  }
+}

@@ -1,0 +1,71 @@
+// Opens sockets to one origin. Its name is resolved again for each of them.
+
+import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
+import { rememberLast } from '../../../core/common/remember-last.ts';
+import { readsFor } from './socket-reads.ts';
+
+/** The TCP keep-alive delay. A model may think for minutes, and gateways drop connections without traffic. */
+const PROBE_AFTER_MS = 60_000;
+
+/** The context that trusts these certificates, or else Node's defaults. Upstreams share it: a bundle takes 25 ms to parse. */
+export const secureContextOf = rememberLast((...ca: string[]) =>
+  process.getBuiltinModule('node:tls').createSecureContext(ca.length > 0 ? { ca } : {}),
+);
+
+export class Connector {
+  readonly #address: {
+    readonly host: string;
+    readonly port: number;
+    readonly lookup: LookupFunction | undefined;
+  };
+  readonly #isTls: boolean;
+  readonly #ca: string[] | undefined;
+  #context: SecureContext | undefined;
+  #session: Buffer | undefined;
+
+  /** `ca` is all certificates to trust, in PEM; undefined for Node's defaults. */
+  constructor({ protocol, hostname, port }: URL, ca: string[] | undefined, lookup?: LookupFunction) {
+    this.#isTls = protocol === 'https:';
+    const usualPort = this.#isTls ? 443 : 80;
+    this.#address = {
+      host: hostname.replace(/^\[|\]$/g, ''),
+      port: port === '' ? usualPort : Number(port),
+      lookup,
+    };
+    this.#ca = ca;
+  }
+
+  /**
+   * Calls `ready` when the socket is connected and, with TLS, verified. A failure is an `error` event on the socket.
+   */
+  open(ready: () => void, onBytes: (bytes: Buffer) => void): Socket {
+    const onread = readsFor(onBytes);
+    const socket = this.#isTls ? this.#openTls(ready, onread) : connect({ ...this.#address, onread }, ready);
+    return socket.setNoDelay(true).setKeepAlive(true, PROBE_AFTER_MS);
+  }
+
+  #openTls(ready: () => void, onread: OnReadOpts): Socket {
+    // An `import` would read all root certificates into the heap.
+    const tls = process.getBuiltinModule('node:tls');
+    const { host } = this.#address;
+    this.#context ??= secureContextOf(...(this.#ca ?? []));
+    const options = {
+      ...this.#address,
+      onread,
+      secureContext: this.#context,
+      session: this.#session,
+      ALPNProtocols: ['http/1.1'],
+      // An IP address is not a valid server name (RFC 6066, 3).
+      servername: isIP(host) === 0 ? host : undefined,
+    };
+    return tls
+      .connect(options, ready)
+      .on('session', (session) => {
+        this.#session = session;
+      })
+      .on('error', () => {
+        this.#session = undefined;
+      });
+  }
+}

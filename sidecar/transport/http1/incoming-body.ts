@@ -1,0 +1,125 @@
+// Buffers a request body until it is consumed, and applies backpressure to the client when the buffer is full.
+
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { countBuffer } from '../../../runtime/spent-buffers.ts';
+import { NO_BYTES } from './body-piece.ts';
+import type { RequestHead } from './head.ts';
+
+/** How many bytes are read from a client before a consumer asks for the body. */
+export const READ_AHEAD_BYTES = 64 * 1_024;
+
+/** This many pieces are joined into one, so that a body in one-byte pieces takes no more memory than its bytes. */
+const MAX_PIECES = 1_024;
+/** Pieces with this many bytes in total are not joined, because that would block other calls. */
+const MAX_JOINED_BYTES = 1_024 * 1_024;
+
+/** The connection that delivers a body. */
+export interface BodySource {
+  /** Sends 100 Continue (RFC 9110, 10.1.1). */
+  askForBody(): void;
+  /** Called when `isFull` may have changed. */
+  adjustFlow(): void;
+}
+
+export class IncomingBody {
+  readonly framing: RequestHead['framing'];
+  readonly #source: BodySource;
+  #pieces: Buffer[] = [];
+  /** The number of leading pieces that were already joined. */
+  #joined = 0;
+  #waitingBytes = 0;
+  #roomBytes = READ_AHEAD_BYTES;
+  #isComplete = false;
+  #isWithheld: boolean;
+  #watcher: (() => void) | undefined;
+
+  constructor({ framing, expectation }: Pick<RequestHead, 'framing' | 'expectation'>, source: BodySource) {
+    this.framing = framing;
+    this.#source = source;
+    this.#isWithheld = expectation !== undefined;
+  }
+
+  /** Bytes that have arrived and were not yet taken. */
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
+  /** The last byte has arrived. */
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** The client is waiting for 100 Continue. */
+  get isWithheld(): boolean {
+    return this.#isWithheld;
+  }
+
+  /** Reading must pause until some bytes are taken. */
+  get isFull(): boolean {
+    return !this.#isComplete && this.#waitingBytes > this.#roomBytes;
+  }
+
+  /**
+   * Requests the body, and reads until more than `roomBytes` are buffered. Calls `watcher` now and whenever more
+   * arrives; it replaces any previous watcher. If the client disconnects, only the response is notified.
+   */
+  watch(watcher: () => void, roomBytes = READ_AHEAD_BYTES): void {
+    if (this.#isWithheld) this.#source.askForBody();
+    this.#isWithheld = false;
+    this.#watcher = watcher;
+    this.#roomBytes = roomBytes;
+    this.#source.adjustFlow();
+    watcher();
+  }
+
+  /** Removes the watcher. Buffered bytes stay for the next one. */
+  unwatch(): void {
+    this.#watcher = undefined;
+  }
+
+  /** Returns the first buffered piece without taking it; empty if there is none. */
+  peek(): Buffer {
+    return this.#pieces[0] ?? NO_BYTES;
+  }
+
+  /** Takes all buffered bytes as one piece, which may be empty. */
+  take(): Buffer {
+    return atOnce(this.takeInSteps());
+  }
+
+  /** Like `take`. The first step takes the pieces, and the later steps join them. */
+  *takeInSteps(): Steps<Buffer> {
+    const length = this.#waitingBytes;
+    const pieces = this.#pieces;
+    this.#pieces = [];
+    this.#joined = 0;
+    this.#waitingBytes = 0;
+    this.#source.adjustFlow();
+    if (pieces.length <= 1) return pieces[0] ?? NO_BYTES;
+    const whole = Buffer.allocUnsafe(length);
+    let at = 0;
+    for (const piece of pieces) {
+      at += piece.copy(whole, at);
+      yield;
+    }
+    return whole;
+  }
+
+  /** Called by the connection with the bytes that have arrived. */
+  push(data: Buffer, isLast: boolean): void {
+    countBuffer(data, this.#waitingBytes);
+    // Copy a few bytes between much framing. Otherwise they would retain the whole read buffer.
+    const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
+    if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);
+    if (this.#pieces.length - this.#joined >= MAX_PIECES) this.#joinSmallPieces();
+    this.#waitingBytes += data.length;
+    this.#isComplete = isLast;
+    this.#watcher?.();
+  }
+
+  #joinSmallPieces(): void {
+    const latest = this.#pieces.splice(this.#joined);
+    const bytes = latest.reduce((sum, { length }) => sum + length, 0);
+    this.#joined = this.#pieces.push(...(bytes < MAX_JOINED_BYTES ? [Buffer.concat(latest)] : latest));
+  }
+}

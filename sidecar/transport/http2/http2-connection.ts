@@ -1,0 +1,125 @@
+// A client connection that speaks HTTP/2 without TLS (RFC 9113, 3.3), as the AWS SDK for JavaScript does. Its streams
+// become the same `Messages` as the requests of HTTP/1.1.
+
+import { performServerHandshake, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
+import type { Socket } from 'node:net';
+import { METHODS } from '../../../runtime/node-http.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import { fieldValue } from '../http1/fields.ts';
+import { declaredFraming, type RequestHead } from '../http1/head.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
+import type { Handover, RequestFault, TakenConnection } from '../http1/request-handler.ts';
+import { StreamResponse } from './stream-response.ts';
+
+/** A client queues further requests, or opens another connection. */
+const MAX_STREAMS = 256;
+/** With the default of 64 KiB, a long prompt would take many round trips. */
+const WINDOW_BYTES = 256 * 1_024;
+
+const ignore = (): void => undefined;
+
+export class Http2Connection implements TakenConnection {
+  readonly #session: ServerHttp2Session;
+  readonly #handover: Handover;
+  readonly #idleTimer: NodeJS.Timeout;
+  #openStreams = 0;
+
+  /** `socket` is paused, and has been read up to the end of `handover.bytes`. */
+  constructor(socket: Socket, handover: Handover) {
+    const { maxHeadBytes, idleMs } = handover.bounds;
+    const settings = {
+      maxConcurrentStreams: MAX_STREAMS,
+      maxHeaderListSize: maxHeadBytes,
+      initialWindowSize: WINDOW_BYTES,
+    };
+    this.#handover = handover;
+    socket.unshift(handover.bytes);
+    this.#session = performServerHandshake(socket, { settings });
+    this.#idleTimer = setTimeout(() => this.isIdle && socket.destroy(), idleMs).unref();
+    socket.once('close', () => clearTimeout(this.#idleTimer));
+    this.#session.on('error', ignore).on('stream', (stream, _headers, _flags, raw?: string[]) => {
+      this.#serve(stream, raw ?? []);
+    });
+  }
+
+  get isIdle(): boolean {
+    return this.#openStreams === 0;
+  }
+
+  finish(): void {
+    this.#session.close();
+  }
+
+  #serve(stream: ServerHttp2Stream, raw: readonly string[]): void {
+    const { id, handler, bounds } = this.#handover;
+    // A stream that the client resets is to a call what a closed connection is in HTTP/1.1.
+    const connection = { id, isOpen: true };
+    const request = toRequestHead(raw, stream.endAfterHeaders);
+    let isDropped = false;
+    const response = new StreamResponse(stream, () => {
+      isDropped = true;
+      stream.resume();
+      return request?.framing !== 'chunked' && request?.expectation === undefined && !stream.readableEnded;
+    });
+    const fail = (fault: RequestFault): void => {
+      connection.isOpen = false;
+      response.fail(handler.onFault(fault, request));
+    };
+    const timer = setTimeout(() => fail('too-slow'), bounds.requestMs).unref();
+    this.#openStreams += 1;
+    stream.on('error', ignore).once('close', () => {
+      connection.isOpen = false;
+      clearTimeout(timer);
+      this.#openStreams -= 1;
+      this.#idleTimer.refresh();
+    });
+    if (request === undefined) {
+      fail('malformed');
+      return;
+    }
+    const body = new IncomingBody(request, {
+      askForBody: () => response.inform(100, []),
+      adjustFlow: () => (body.isFull && !isDropped ? stream.pause() : stream.resume()),
+    });
+    stream.on('data', (data: Buffer) => {
+      if (connection.isOpen && !isDropped) body.push(data, false);
+      if (body.isFull && !isDropped) stream.pause();
+    });
+    stream.once('end', () => {
+      // Node also ends a body that the client has cut off.
+      if (stream.aborted || stream.closed || !connection.isOpen) return;
+      clearTimeout(timer);
+      if (!isDropped) body.push(NO_BYTES, true);
+    });
+    handler.onRequest({ request, body, response, connection });
+  }
+}
+
+/** Node has checked the names and values of the fields, and checks the declared length. Undefined if malformed. */
+function toRequestHead(raw: readonly string[], hasNoBody: boolean): RequestHead | undefined {
+  const pseudo = new Map<string, string>();
+  const fields: string[] = [];
+  for (let at = 0; at + 1 < raw.length; at += 2) {
+    const [name = '', value = ''] = [raw[at], raw[at + 1]];
+    if (name.startsWith(':')) pseudo.set(name, value);
+    else if (name !== 'host' || !pseudo.has(':authority')) fields.push(name, value);
+  }
+  const [method = '', target = '', authority] = [':method', ':path', ':authority'].map((name) =>
+    pseudo.get(name),
+  );
+  if (authority !== undefined) fields.push('host', authority);
+  const framing = declaredFraming(fields) ?? (hasNoBody ? 0 : 'chunked');
+  if (!METHODS.includes(method) || !/^[\x21-\x7e]+$/.test(target) || framing === 'malformed')
+    return undefined;
+  const expectation = fieldValue(fields, 'expect')?.toLowerCase();
+  return {
+    method,
+    target,
+    fields,
+    framing,
+    expectation,
+    isHttp10: false,
+    keepsAlive: true,
+    upgrade: undefined,
+  };
+}

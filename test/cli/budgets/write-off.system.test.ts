@@ -1,0 +1,121 @@
+// Sidecars are lost under a budget. They, the control plane and its etcd are processes.
+
+import { expect, it, onTestFinished } from 'vitest';
+import type { WriteOff } from '../../../core/budgets/write-off.ts';
+import { toUsd } from '../../../core/call/usd.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import type { SharesView } from '../../../operator/shares-view.ts';
+import { createFolder } from '../../folder.ts';
+import { startSlack } from '../../notices/mock-slack.ts';
+import { freePorts, startEtcd } from '../../operator/store/etcd.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball, type Running, startFlyball, startServe } from '../flyball.ts';
+
+const POLICY = policyOf(['{name: all, unit: USD, budget: {limit: "10000.00", period: Total}}']);
+
+const CALL = {
+  method: 'POST',
+  headers: { 'content-type': 'application/json' },
+  body: JSON.stringify({ model: 'gpt-4o', max_tokens: 1_000, messages: [{ role: 'user', content: 'hi' }] }),
+};
+
+async function end({ process, finished }: Running, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+  process.kill(signal);
+  await finished;
+}
+
+async function createWorld() {
+  const [etcd, slack, provider] = await Promise.all([startEtcd(), startSlack(), createProvider({})]);
+  const folder = createFolder({ 'policy.yaml': POLICY });
+  onTestFinished(async () => {
+    await Promise.all([etcd.stop(), provider.close()]);
+    folder.remove();
+  });
+  const [listen, health] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const startControl = async (flags = ''): Promise<Running> => {
+    const words = `control --etcd ${etcd.url.origin} --listen ${listen} --health ${health} --page-port off${flags}`;
+    const control = startFlyball([...words.split(' '), '--policies', folder.pathOf('policy.yaml')], {
+      env: { FLYBALL_NOTICE_SLACK: slack.url.href },
+    });
+    onTestFinished(() => end(control));
+    await control.said('listening');
+    return control;
+  };
+  const startCalling = async (pod: string): Promise<Running> => {
+    const words = ['--control', `http://${listen}`, '--pod', pod];
+    const sidecar = await startServe(words, { OPENAI_BASE_URL: provider.openaiBaseUrl });
+    onTestFinished(() => end(sidecar));
+    const call = async () => (await fetch(`${sidecar.url}/openai/v1/chat/completions`, CALL)).status;
+    await until(call, (status) => status === 200);
+    // Only a call that comes after the owner's first reply opens a share.
+    expect(await call()).toBe(200);
+    return sidecar;
+  };
+  /** The micro-dollars that a sidecar holds, once it has been silent for this long. */
+  const shareOf = async (pod: string, leastSilentMs = 0): Promise<number> => {
+    const read = async () => {
+      const { leases } = (await (await fetch(`http://${health}/v1/shares`)).json()) as SharesView;
+      return leases.find(
+        ({ sidecar, silentMs }) => sidecar === `default/${pod}` && silentMs >= leastSilentMs,
+      );
+    };
+    return (await until(read, (lease) => lease !== undefined && lease.burst > 0))?.burst ?? 0;
+  };
+  const type = async (line: string) => (await flyball(`${line} --control http://${health}`.split(' '))).out;
+  return { slack, startControl, startCalling, shareOf, type };
+}
+
+it('a lost sidecar costs a few calls, which the log, a notice and the history show with a command that gives them back', async () => {
+  const { slack, startControl, startCalling, shareOf, type } = await createWorld();
+  const control = await startControl();
+  const [lost, lostLater, leaving] = await Promise.all([
+    startCalling('lost'),
+    startCalling('lost-later'),
+    startCalling('leaving'),
+  ]);
+  await Promise.all(['lost', 'lost-later', 'leaving'].map((pod) => shareOf(pod)));
+  await Promise.all([end(lost), end(lostLater), end(leaving, 'SIGTERM')]);
+  const [share, laterShare] = [await shareOf('lost', 10_500), await shareOf('lost-later')];
+  // A call reserves one cent at most.
+  expect(share).toBeLessThanOrEqual(5 * 10_100);
+
+  await type('forget default/lost');
+  const history = await until(
+    () => type('budget history'),
+    (out) => out !== '',
+  );
+  expect(history).toMatch(
+    new RegExp(`write-off +default/test/all +${toUsd(share)} USD .* default/lost is lost`),
+  );
+  const command = /has not spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
+  await control.said(
+    `"command":"${command}","limit":"default/test/all","name":"default/lost","value":${share}`,
+  );
+  await slack.shown(command);
+  const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
+  expect(await giveBack()).toContain(`has ${toUsd(share)} more`);
+  expect(await giveBack()).toContain('was done before');
+
+  // The next owner never hears of the other sidecar.
+  await end(control, 'SIGTERM');
+  await startControl(' --budget-shares large');
+  await startCalling('new');
+  expect(await shareOf('new')).toBeGreaterThan(1_000e6);
+  await type('forget default/lost-later');
+  const lines = await until(
+    async () => (await type('budget history --json')).trim().split('\n'),
+    ({ length }) => length > 2,
+  );
+  const records = lines.map((line) => JSON.parse(line) as WriteOff & { giveBack?: string });
+  expect(records.map(({ act, result, giveBack }) => [act.kind, act.reason, result.units, giveBack])).toEqual([
+    ['write-off', 'the sidecar default/lost is lost', share, undefined],
+    ['add', '', share, undefined],
+    [
+      'write-off',
+      'the sidecar default/lost-later is lost',
+      laterShare,
+      expect.stringContaining('budget add'),
+    ],
+  ]);
+});

@@ -1,0 +1,137 @@
+// `flyball stop`, `resume` and `stops` on one machine, as processes.
+
+import { appendFileSync, mkdirSync, readFileSync, statSync } from 'node:fs';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { adminClient } from '../../../admin/client.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';
+import { serve } from '../../sidecar/tasks/world.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
+
+let folder: Folder;
+beforeEach(() => {
+  folder = createFolder({
+    'p.yaml': policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']),
+  });
+});
+afterEach(() => folder.remove());
+
+const type = (...words: string[]) => flyball(words, { env: { XDG_STATE_HOME: folder.path } });
+
+it('one command stops an agent at every flyball of its user, also at later ones, until it is resumed', async () => {
+  const provider = await createProvider({});
+  onTestFinished(() => provider.close());
+  const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  const callAs = (agent: string) => fetch(`${serving.url}/@${agent}/openai/v1/models`);
+
+  const stopped = await type('stop', '--agent', 'coder', '--reason', 'it loops');
+  expect(stopped.out).toMatch(/^agent coder is stopped by \S+: it loops\n.*flyball resume --agent coder\n$/);
+  await serving.said('flyball: agent coder is stopped by');
+  const denied = await callAs('coder');
+  expect([denied.status, (await callAs('reviewer')).status]).toEqual([403, 200]);
+  const explained = await type('explain', denied.headers.get('flyball-decision') ?? '', '--url', serving.url);
+  expect(explained.out).toContain('flyball stops --history');
+
+  const script = 'console.log((await fetch(process.env.OPENAI_BASE_URL + "/models")).status)';
+  const later = await flyball(runWords(folder.pathOf('p.yaml'), ['--agent', 'coder'], nodeCommand(script)), {
+    env,
+  });
+  expect(later).toMatchObject({ out: '403\n', err: expect.stringContaining('is stopped by') });
+
+  expect((await type('resume', '--agent', 'coder')).code).toBe(0);
+  await serving.said('flyball: the stop of agent coder is lifted');
+  await until(
+    () => callAs('coder'),
+    ({ status }) => status === 200,
+  );
+  expect((await type('stops', '--history')).out).toMatch(
+    /stop +agent coder +- +it loops\n.*resume +agent coder/,
+  );
+  expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
+});
+
+it('a quarantine is listed with its end, and the printed command lifts it', async () => {
+  const provider = await createProvider({});
+  onTestFinished(() => provider.close());
+  folder.write('p.yaml', watching('Quarantine'));
+  const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  expect((await loop(serving, 17)).at(-1)?.status).toBe(403);
+  const { out } = await until(
+    () => type('stops'),
+    (listed) => listed.out !== '',
+  );
+  const [, id = ''] =
+    /the policy no-loops +stop +runaway (\w{8}) +\d\S+Z +\S+ learned nothing new/.exec(out) ?? [];
+  await serving.said(`It was stopped; \`flyball resume --runaway ${id}\` lets it go on.`);
+  expect((await type('resume', '--runaway', id)).code).toBe(0);
+  await until(
+    () => poll(serving, 17),
+    ({ status }) => status === 200,
+  );
+});
+
+it('resume lifts the stop of its target alone, and names the others', async () => {
+  await type('stop', '--tool', 'send_*', '--for', '1h');
+  // What a crash in the middle of a write leaves.
+  appendFileSync(folder.pathOf('flyball/stops.jsonl'), '\n{"act":"st');
+  await type('stop', '--everything');
+  expect(await type('resume', '--everything')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("flyball resume --tool 'send_*'"),
+  });
+  expect(await type('resume', '--everything')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('there is no stop of everything'),
+  });
+  expect(JSON.parse((await type('stops', '--json')).out)).toMatchObject({
+    act: 'stop',
+    target: { tool: 'send_*' },
+    until: expect.any(String),
+  });
+});
+
+it('the file of stops has whole lines of JSON', async () => {
+  await type('stop', '--everything');
+  const text = readFileSync(folder.pathOf('flyball/stops.jsonl'), 'utf8');
+  expect(text).toMatch(/^{.*}\n$/);
+});
+
+it.each([
+  [403, 'on its machine'],
+  [404, 'upgrade it'],
+])('a replica that answers %i is not said to be away', async (status, says) => {
+  const replica = await serve((_, response) => response.writeHead(status).end());
+  await expect(adminClient(replica).stops()).rejects.toThrow(says);
+});
+
+it.each([
+  [[], 'missing target'],
+  [['coder'], 'write --agent coder'],
+  [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
+  [['--agent', './bin/coder'], 'can match no agent'],
+  [['--tool', '“delete_*”'], 'write "delete_*"'],
+  [['--runaway', 'coder'], 'is not an id'],
+  [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
+  [['--everything', '--agent', 'a'], 'does not go with --agent'],
+  [['--everything', '--until', '18:00'], 'not a time with a time zone'],
+  [['--everything', '--until', '2020-01-01T00:00:00Z'], 'in the past'],
+])('stop %j names the fix, and stops nothing', async (words, says) => {
+  expect(await type('stop', ...words)).toMatchObject({ code: 2, err: expect.stringContaining(says) });
+  expect(statSync(folder.pathOf('flyball'), { throwIfNoEntry: false })).toBeUndefined();
+});
+
+it('a stop that cannot be stored says so, and fails', async () => {
+  mkdirSync(folder.pathOf('flyball/stops.jsonl'), { recursive: true });
+  expect(await type('stop', '--everything')).toMatchObject({
+    code: 125,
+    out: '',
+    err: expect.stringContaining('EISDIR'),
+  });
+});

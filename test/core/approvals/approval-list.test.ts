@@ -1,0 +1,216 @@
+// The laws of requests for approval.
+
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { type Question, REQUEST_MS } from '../../../core/approvals/approval.ts';
+import {
+  type ApprovalList,
+  ARRIVAL_MS,
+  answer,
+  consult,
+  giveBack,
+  MAX_ANSWERED,
+  MAX_OPEN,
+  MAX_OPEN_OF_AGENT,
+} from '../../../core/approvals/approval-list.ts';
+import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
+
+const CALL: Question = {
+  namespace: 'a',
+  agent: 'coder',
+  user: 'ann',
+  policy: 'a/p',
+  what: 'the tool pay',
+  digest: 'd',
+  shown: '{"amount":500}',
+};
+
+const budgetUntil = (endMs: number | undefined): Question => ({
+  ...CALL,
+  shown: '',
+  budget: { rule: 'r', key: [], payer: '', unit: 'USD', amount: 1_000_000, endMs },
+});
+
+/** One book and a clock. Requests have the ids 1, 2, and so on. */
+class Keeper {
+  list: ApprovalList = [];
+  wallMs = 0;
+  #opened = 0;
+
+  consult(claim: string, question = CALL, subject = 's'): string {
+    const id = String(this.#opened + 1);
+    const { list, result } = consult(this.list, { question, subject, claim, id }, this.wallMs);
+    if (result.id === id) this.#opened += 1;
+    this.list = list;
+    return `${result.kind} ${result.id}`;
+  }
+
+  answer(id: string, isYes: boolean, amount?: string) {
+    const { list, result } = answer(this.list, { id, isYes, by: 'bob', amount }, this.wallMs);
+    this.list = list;
+    return result;
+  }
+}
+
+it('equal questions share a request, and its yes goes to one claim, however often that asks', () => {
+  const keeper = new Keeper();
+  expect([keeper.consult('a'), keeper.consult('b')]).toEqual(['open 1', 'open 1']);
+  keeper.answer('1', true);
+  expect(['b', 'a', 'b'].map((claim) => keeper.consult(claim))).toEqual(['yes 1', 'open 2', 'yes 1']);
+});
+
+it('in any order of events no more calls have a yes than a person gave', () => {
+  const event = fc.tuple(fc.constantFrom('consult', 'giveBack', 'yes', 'no'), fc.integer({ min: 1, max: 4 }));
+  fc.assert(
+    fc.property(fc.array(event, { size: 'large' }), (events) => {
+      const keeper = new Keeper();
+      const holders = new Map<string, string>();
+      const lastAnswers = new Map<string, boolean>();
+      const say = (id: string, isYes: boolean) =>
+        keeper.answer(id, isYes).outcome === 'done' && lastAnswers.set(id, isYes);
+      const steps = {
+        yes: (id: string) => say(id, true),
+        no: (id: string) => say(id, false),
+        consult: (claim: string) => {
+          const [verdict, id = ''] = keeper.consult(claim).split(' ');
+          if (verdict === 'yes') holders.set(claim, id);
+        },
+        giveBack: (claim: string) => {
+          keeper.list = giveBack(keeper.list, claim);
+          holders.delete(claim);
+        },
+      };
+      return events.every(([kind, number]) => {
+        steps[kind](String(number));
+        const ids = [...holders.values()];
+        return new Set(ids).size === ids.length && ids.every((id) => lastAnswers.get(id));
+      });
+    }),
+  );
+});
+
+it('an answer can be changed until a yes is used', () => {
+  const keeper = new Keeper();
+  keeper.consult('a');
+  keeper.answer('1', true);
+  keeper.answer('1', false);
+  expect([keeper.consult('a'), keeper.answer('1', false).outcome]).toEqual(['no 1', 'unchanged']);
+  keeper.answer('1', true);
+  expect([keeper.consult('a'), keeper.answer('1', false).outcome]).toEqual(['yes 1', 'used']);
+});
+
+it('an answer takes the arguments out of the book, which can be read again', () => {
+  const keeper = new Keeper();
+  keeper.consult('a');
+  keeper.answer('1', false);
+  expect(parseApprovals(JSON.parse(JSON.stringify([...keeper.list, { id: 7 }])))).toEqual(keeper.list);
+  expect(JSON.stringify(keeper.list)).not.toContain('500');
+});
+
+it('a request and its answer end 24 hours after it was asked', () => {
+  const keeper = new Keeper();
+  keeper.consult('a');
+  keeper.wallMs = REQUEST_MS - 1;
+  keeper.answer('1', true);
+  keeper.wallMs = REQUEST_MS;
+  expect([keeper.answer('1', true).outcome, keeper.consult('a')]).toEqual(['unknown', 'open 2']);
+});
+
+it('a request about a budget ends with its period', () => {
+  const keeper = new Keeper();
+  keeper.consult('a', budgetUntil(10));
+  keeper.wallMs = 10;
+  expect(keeper.answer('1', true).outcome).toBe('unknown');
+});
+
+it.each([
+  [5 * REQUEST_MS, 5 * REQUEST_MS],
+  [undefined, REQUEST_MS],
+])('a no for a budget whose period ends at %s lasts until %s', (endMs, untilMs) => {
+  const keeper = new Keeper();
+  keeper.consult('a', budgetUntil(endMs));
+  keeper.answer('1', false);
+  keeper.wallMs = untilMs - 1;
+  expect(keeper.consult('a', budgetUntil(endMs))).toBe('no 1');
+  keeper.wallMs = untilMs;
+  expect(keeper.consult('a', budgetUntil(undefined))).toBe('open 2');
+});
+
+it('a yes for a budget is for all calls and given once, and nobody is asked again while its amount is on its way', () => {
+  const keeper = new Keeper();
+  const question = budgetUntil(undefined);
+  keeper.consult('a', question);
+  expect(keeper.answer('1', true, '2.50')).toMatchObject({ approval: { budget: { amount: 2_500_000 } } });
+  expect(keeper.answer('1', true).outcome).toBe('used');
+  keeper.list = giveBack(keeper.list, '');
+  expect([keeper.consult('a', question), keeper.consult('b', question)]).toEqual(['yes 1', 'yes 1']);
+  keeper.wallMs = ARRIVAL_MS;
+  expect(keeper.consult('a', question)).toBe('open 2');
+});
+
+it.each([
+  [CALL, true, '5', 'only with a yes for a budget'],
+  [budgetUntil(9), false, '5', 'only with a yes for a budget'],
+  [budgetUntil(9), true, '0', 'above 0'],
+  [budgetUntil(9), true, '-1', 'dollars'],
+])('a wrong amount answers nothing: %#', (question, isYes, amount, problem) => {
+  const keeper = new Keeper();
+  keeper.consult('a', question);
+  expect(keeper.answer('1', isYes, amount)).toEqual({
+    outcome: 'invalid',
+    problem: expect.stringContaining(problem),
+  });
+  expect(keeper.consult('a', question)).toBe('open 1');
+});
+
+it('one agent cannot take the room of all, and a book is bounded', () => {
+  const keeper = new Keeper();
+  const fill = (agent: string, calls: number): number =>
+    Array.from({ length: calls }, (_, at) => keeper.consult('c', { ...CALL, agent }, agent + at)).filter(
+      (verdict) => verdict.startsWith('open'),
+    ).length;
+  expect([...'abcde'].map((agent) => fill(agent, 99))).toEqual([...Array(4).fill(MAX_OPEN_OF_AGENT), 0]);
+  for (let id = 1; id <= MAX_OPEN; id += 1) keeper.answer(String(id), false);
+  fill('e', 1);
+  keeper.answer(String(MAX_OPEN + 1), false);
+  expect(keeper.list).toHaveLength(MAX_ANSWERED);
+});
+
+it.each([
+  ['tool calls', CALL, [16, 12, 9, 7, 5]],
+  ['budgets of the cluster', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
+])('members of a team leave each other room for %s, also in a stored list', (_, question, counts) => {
+  const keeper = new Keeper();
+  const fill = (user: string): number =>
+    Array.from({ length: 20 }, (_, at) =>
+      keeper.consult('c', { ...question, user, agent: `${at % 2}`, isOfMember: true }, user + at),
+    ).filter((verdict) => verdict.startsWith('open')).length;
+  expect([...'abcde'].map(fill)).toEqual(counts);
+  expect(parseApprovals(JSON.parse(JSON.stringify(keeper.list)))).toEqual(keeper.list);
+});
+
+it('one namespace cannot take the room of all under a budget of the cluster', () => {
+  const keeper = new Keeper();
+  const ask = (namespace: string, agent: string): string =>
+    keeper.consult('c', { ...budgetUntil(undefined), policy: '/all', namespace, agent }, agent);
+  for (let agent = 0; agent < MAX_OPEN; agent += 1) ask('a', String(agent));
+  expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
+});
+
+it('a yes is given back by its own claim alone, and then goes to the next', () => {
+  const keeper = new Keeper();
+  keeper.consult('a');
+  keeper.answer('1', true);
+  keeper.consult('a');
+  expect(giveBack(keeper.list, 'b')).toBe(keeper.list);
+  keeper.list = giveBack(keeper.list, 'a');
+  expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
+});
+
+it('answered requests leave their room to new ones', () => {
+  const keeper = new Keeper();
+  for (let at = 0; at < MAX_OPEN_OF_AGENT; at += 1) keeper.consult('c', CALL, String(at));
+  expect(keeper.consult('c')).toBe('full ');
+  keeper.answer('1', false);
+  expect(keeper.consult('c')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
+});

@@ -1,0 +1,191 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { BudgetChange } from '../../../core/budgets/budget-action.ts';
+import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
+import { MAX_ENTRIES } from '../../../core/budgets/change-extras.ts';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { MAX_STEPS } from '../../../core/policy/value/amount.ts';
+import { BOUNDS, budgetOf, Disk, HOUR_MS, ruleOf } from '../decide/crashing-process.ts';
+import { amounts, costOf, createCall } from '../sample-rules.ts';
+import { budgetAct } from './actions.ts';
+
+const RULE = { ...ruleOf('hour', budgetOf(100)), maxWaitMs: 1_000 };
+
+let decider: Decider;
+let disk: Disk;
+let nowMs: number;
+
+beforeEach(() => {
+  disk = new Disk();
+  nowMs = 0;
+  start();
+});
+
+/** As after a crash. */
+function start(rule: LimitRule = RULE): void {
+  decider = new Decider(BOUNDS, { saved: disk.records });
+  decider.setWallClock(nowMs, nowMs);
+  decider.apply({ revision: 1, rules: [rule], tools: [] }, nowMs);
+}
+
+function save(): void {
+  const due = decider.durable?.due(nowMs);
+  if (due !== undefined && disk.save(due)) decider.durable?.written(due);
+}
+
+function pass(ms: number): void {
+  nowMs += ms;
+  decider.setWallClock(nowMs, nowMs);
+  decider.sweep(nowMs);
+  save();
+}
+
+function decide(tokens: number, user = 'ada', maxHoldMs = 0) {
+  const request = { call: createCall({ user }), cost: costOf({ TotalTokens: tokens }, {}), maxHoldMs };
+  return decider.decide({ ...request, metering: 'complete', callerHash: () => 0 }, nowMs);
+}
+
+function spend(tokens: number, user = 'ada', used = tokens): boolean {
+  const decision = decide(tokens, user);
+  if (decision.kind === 'allow') decider.settle(decision.reservation, amounts({ TotalTokens: used }), nowMs);
+  save();
+  return decision.kind === 'allow';
+}
+
+const bucketOf = (user: string) => bucketOfCall(RULE, createCall({ user }));
+
+function act(change: BudgetChange, given: { id?: string; atMs?: number; user?: string } = {}) {
+  const { user = 'ada', ...rest } = given;
+  const result = decider.budgets.change(budgetAct(bucketOf(user), change, { atMs: nowMs, ...rest }), nowMs);
+  save();
+  return result;
+}
+
+const add = (units: number, id = 'gift') => act({ kind: 'add', units }, { id });
+const undo = (of = 'gift') => act({ kind: 'undo', of });
+const standing = () => [...decider.standingsByKey(RULE, nowMs, createCall({ user: 'ada' }))][0]?.standing;
+
+describe('an extra amount', () => {
+  it('is for one key, may be larger than the limit, and leaves what was spent as it is', () => {
+    for (const user of ['ada', 'grace']) spend(100, user);
+    expect(add(500)).toEqual({ outcome: 'done', units: 500, limit: 100, extra: 500, spent: 100, left: 500 });
+    expect(standing()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 0 });
+    expect([spend(1, 'grace'), spend(500), spend(1)]).toEqual([false, true, false]);
+  });
+
+  it.each([
+    ['unspent', 0, 100],
+    ['spent', 150, 100],
+    ['overrun', 170, 80],
+  ])('ends with its period, and is no debt of the next: %s', (_, used, left) => {
+    add(50);
+    spend(1, 'ada', used);
+    pass(HOUR_MS);
+    expect(standing()?.remaining ?? 100).toBe(left);
+    start();
+    expect(standing()?.remaining ?? 100).toBe(left);
+  });
+
+  it('persists across sweeps and crashes, and is given once however often it is repeated', () => {
+    add(50);
+    pass(60_000);
+    expect(add(50)).toMatchObject({ outcome: 'repeated', extra: 50 });
+    start();
+    expect(add(70)).toMatchObject({ outcome: 'repeated', units: 50, extra: 50 });
+  });
+
+  it('persists across an end in order, also where nothing was spent', () => {
+    add(50);
+    disk.save(decider.durable?.exact(nowMs) ?? expect.unreachable());
+    start();
+    expect(standing()?.remaining).toBe(150);
+  });
+
+  it('is not saved before it is written', () => {
+    disk.isFull = true;
+    add(50);
+    expect(decider.budgets.isSaved(bucketOf('ada'), nowMs)).toBe(false);
+    disk.isFull = false;
+    save();
+    expect(decider.budgets.isSaved(bucketOf('ada'), nowMs)).toBe(true);
+  });
+
+  it('is not given again by a repeat in the next period, or once it is no longer remembered', () => {
+    add(1);
+    for (let i = 0; i < MAX_ENTRIES; i++) {
+      pass(1);
+      add(1, `later-${i}`);
+    }
+    const repeat = (id: string, atMs: number) => act({ kind: 'add', units: 1 }, { id, atMs }).outcome;
+    expect([repeat('gift', 0), repeat('later-0', 1)]).toEqual(['expired', 'repeated']);
+    pass(HOUR_MS);
+    expect(repeat('later-0', 1)).toBe('expired');
+  });
+
+  it('stays when the limit is edited', () => {
+    spend(100);
+    add(50);
+    decider.apply({ revision: 2, rules: [ruleOf('hour', budgetOf(80))], tools: [] }, nowMs);
+    expect([spend(31), spend(30)]).toEqual([false, true]);
+  });
+
+  it('lets in a held call at once', () => {
+    decide(100);
+    expect(decide(40, 'ada', 1_000).kind).toBe('hold');
+    add(40);
+    expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
+  });
+
+  it('does not keep a caller from learning the end of the period', () => {
+    add(50);
+    spend(150);
+    expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
+  });
+
+  it('is rejected with its cause if it cannot apply', () => {
+    expect(add(MAX_STEPS + 1).outcome).toBe('too-large');
+    for (const user of ['a', 'b', 'c']) spend(1, user);
+    expect(add(1).outcome).toBe('overflow');
+    disk = new Disk();
+    start(ruleOf('hour', budgetOf(0)));
+    expect(add(1).outcome).toBe('forbidden');
+    start(ruleOf('hour', { capacity: 1, limit: 1, windowMs: 1_000 }));
+    expect(add(1).outcome).toBe('unknown');
+  });
+});
+
+describe('a reset', () => {
+  it('leaves the whole limit, whatever debt and extras there were', () => {
+    add(50);
+    spend(1, 'ada', 170);
+    expect(act({ kind: 'reset' })).toMatchObject({ units: 120, spent: 170, left: 100 });
+    expect(act({ kind: 'reset' })).toMatchObject({ units: 0, left: 100 });
+    expect(standing()).toMatchObject({ usedPercent: 0, resetMs: 0 });
+  });
+
+  it('gives nothing for what an open call gives back later', () => {
+    spend(30);
+    const open = decide(70);
+    act({ kind: 'reset' });
+    if (open.kind === 'allow') decider.settle(open.reservation, amounts({ TotalTokens: 10 }), nowMs);
+    expect(standing()?.remaining).toBe(90);
+  });
+});
+
+describe('an undo', () => {
+  it('takes back what is unspent, once', () => {
+    add(50);
+    spend(120);
+    expect(undo()).toMatchObject({ outcome: 'done', units: 30, extra: 20, left: 0 });
+    expect([undo().outcome, undo('other').outcome]).toEqual(['spent', 'no-such-act']);
+  });
+
+  it('takes nothing of the limit, nor of a later gift', () => {
+    add(50);
+    expect(undo()).toMatchObject({ units: 50, left: 100 });
+    add(10, 'first');
+    spend(110);
+    add(20, 'second');
+    expect(undo('first').outcome).toBe('spent');
+  });
+});

@@ -1,0 +1,162 @@
+import { describe, expect, test } from 'vitest';
+import { billMicros } from '../../../core/prices/bill.ts';
+import type { PriceBook } from '../../../core/prices/list/price-book.ts';
+import { bookOf, inputDollars, priceOf } from '../../prices.ts';
+
+const LIST = bookOf();
+const NONE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
+
+function dollars(book: PriceBook, model: string): number | undefined {
+  return inputDollars(priceOf(book, model));
+}
+
+describe('the list prices', () => {
+  test.each([
+    ['gpt-4o', 2.5],
+    ['gpt-4o-2024-11-20', 2.5],
+    ['gpt-4o-2024-05-13', 5],
+    ['gpt-4o-mini-2024-07-18', 0.15],
+    ['gpt-4-0613', 30],
+    ['gpt-3.5-turbo-0125', 0.5],
+    ['claude-sonnet-4-20250514', 3],
+    ['claude-sonnet-4-5-20250929', 3],
+    ['claude-opus-4-1@20250805', 15],
+    ['claude-3-5-haiku-latest', 0.8],
+  ])('%s costs %d dollars per million input tokens', (model, usd) => {
+    expect(dollars(LIST, model)).toBe(usd);
+  });
+
+  test.each([
+    'gpt-4o-2024-11-20-preview',
+    'gpt-4o-',
+    'gpt-2024-11-20-4o',
+    'gpt',
+    'gpt-7-sol',
+    'deepseek-r1:8b',
+    'gemini-3.8-flash-image',
+    'x'.repeat(300),
+    'claude-sonnet',
+    'house-model',
+    '',
+    '__proto__',
+    'constructor',
+    '-2024-11-20',
+  ])('%j has no price of its own', (model) => {
+    expect(priceOf(LIST, model)).toBeUndefined();
+  });
+
+  test.each([
+    ['ft:gpt-4o-2024-08-06:acme::b9xQ', 3.75],
+    ['GPT-4O', 2.5],
+    ['gpt-6.3-astra', 8],
+    ['gpt-5.1-codex-max', 1.25],
+    ['claude-mythos-5-1', 10],
+    ['gemini-2.5-flash-preview-09-2025', 0.3],
+    ['gemini-embedding-001', 0.15],
+  ])('%s is found by another form of its name', (model, usd) => {
+    expect(dollars(LIST, model)).toBe(usd);
+  });
+
+  test('of cache reads are at most those of input', () => {
+    const prices = LIST.names().flatMap((name) => priceOf(LIST, name) ?? []);
+    expect(prices.length).toBeGreaterThan(500);
+    expect(prices.filter((price) => price.cachedInputMicrosPerMTok > price.inputMicrosPerMTok)).toEqual([]);
+  });
+
+  test.each([
+    ['us.anthropic.claude-opus-4-6-v1', 5.5],
+    ['anthropic.claude-sonnet-4-5', 3.3],
+    ['global.anthropic.claude-opus-5', 5],
+    ['arn:aws:bedrock:us-east-1:1:inference-profile/us.amazon.nova-pro-v1:0', 0.8],
+    ['amazon.nova-pro-v1:0:300k', 0.8],
+    ['global.amazon.nova-pro-v1:0', 0.8],
+    ['eu.amazon.nova-pro-v1:0', 1.05],
+    ['openai.gpt-oss-20b-1:0', 0.07],
+    ['amazon.titan-embed-text-v2:0', 0.02],
+    ['us.cohere.embed-v4:0', 0.12],
+  ])("of Bedrock's %s is %d dollars", (model, usd) => {
+    expect(dollars(LIST, model)).toBe(usd);
+  });
+
+  test.each([
+    ['a tier that only the overlay has', 'gemini-3.5-flash', { inputTokens: 1_000, tier: 'priority' }, 2_700],
+    ['a cache of 12 hours', 'gpt-6.2-sol', { cacheWriteTokens: 1_000, hourCacheWriteTokens: 1_000 }, 5_000],
+    ["Nova's cache writes", 'amazon.nova-pro-v1:0', { cacheWriteTokens: 1_000 }, 0],
+    ['a long prompt at Bedrock', 'openai.gpt-5.4', { inputTokens: 300_000 }, 1_650_000],
+    ['a search at Bedrock', 'openai.gpt-5.4', { webSearches: 1 }, 12_000],
+    ['a query of Maps', 'gemini-2.5-flash', { mapsSearches: 1 }, 25_000],
+    ['a tuned model', 'ft:gpt-4.1-mini-2025-04-14:acme::x1', { inputTokens: 1_000 }, 800],
+  ])('know %s', (_what, model, usage, micros) => {
+    expect(billMicros({ ...NONE, ...usage }, () => priceOf(LIST, model))).toBe(micros);
+  });
+
+  test('of a tier from the overlay follow the start dates of the standard one', () => {
+    const price = LIST.find('gemini-3.8-flash')?.at(Date.parse('2027-01-01'));
+    expect(price?.tiers.get('priority')?.inputMicrosPerMTok).toBe(1.8 * 1_500_000);
+  });
+
+  test("of Azure have OpenAI's tiers", () => {
+    expect(priceOf(LIST, 'o3-2025-04-16', 'azure')?.tiers.get('priority')?.inputMicrosPerMTok).toBe(
+      3_500_000,
+    );
+  });
+
+  test('have no price for tokens of a model that is sold by the page', () => {
+    expect(priceOf(LIST, 'mistral-ocr-latest', 'mistral')).toBeUndefined();
+  });
+
+  test.each([
+    'gpt-6.3-astra',
+    'gpt-6.2-sol',
+    'gpt-5-mini',
+    'claude-opus-5-5',
+    'claude-fable-5-2',
+    'gemini-3.8-flash',
+  ])('%s says how much it can write', (model) => {
+    expect(priceOf(LIST, model)?.maxOutputTokens).toBeGreaterThan(60_000);
+  });
+});
+
+describe('a price file', () => {
+  const cheap = { inputPerMTok: '1', outputPerMTok: '1' };
+  const dear = { inputPerMTok: '2', outputPerMTok: '2' };
+  const dearest = { inputPerMTok: '3', outputPerMTok: '3' };
+
+  test('takes the exact name before the name without date, and that before a prefix', () => {
+    const table = bookOf({ 'm-2026-01-01': cheap, m: dear, 'm*': dearest });
+    expect(['m-2026-01-01', 'm-2026-02-02', 'm', 'm-large'].map((name) => dollars(table, name))).toEqual([
+      1, 2, 2, 3,
+    ]);
+  });
+
+  test('takes the longest prefix, however the table is ordered', () => {
+    const table = bookOf({ '*': cheap, 'house-*': dear, 'house-large*': dearest });
+    expect(['x', 'house-small', 'house-large-2'].map((name) => dollars(table, name))).toEqual([1, 2, 3]);
+  });
+
+  test('leaves to the list what it does not have, and its prefixes come before any listed name', () => {
+    const book = bookOf({ 'gpt-5*': dear, mine: 'gpt-4o' });
+    const names = ['gpt-5', 'gpt-5-mini', 'gpt-4o', 'mine', 'x'];
+    expect(names.map((name) => dollars(book, name))).toEqual([2, 2, 2.5, 2.5, undefined]);
+  });
+
+  test("wins over Bedrock's prices, by prefix or by the short name", () => {
+    const book = bookOf({ 'us-gov.*': dearest, 'amazon.nova-pro': dearest });
+    expect(
+      ['us-gov.anthropic.claude-opus-5', 'eu.amazon.nova-pro-v1:0'].map((name) => dollars(book, name)),
+    ).toEqual([3, 3]);
+  });
+
+  test('with `gemini*` does not mean all that the Gemini API sells', () => {
+    const book = bookOf({ 'gemini*': cheap });
+    expect(priceOf(book, 'veo-3.1-generate-preview', 'gemini')?.isWithoutTokens).toBe(true);
+  });
+
+  test('without `extends` replaces the lists of all sellers', () => {
+    const book = bookOf({ m: cheap }, 'alone');
+    expect([priceOf(book, 'gpt-4o'), priceOf(book, 'llama-3.3-70b-versatile', 'groq')]).toEqual([
+      undefined,
+      undefined,
+    ]);
+  });
+});

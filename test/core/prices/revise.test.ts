@@ -1,0 +1,227 @@
+import { describe, expect, test } from 'vitest';
+import { PriceBook } from '../../../core/prices/list/price-book.ts';
+import { BUILT_IN, PriceList, type PublishedData } from '../../../core/prices/list/price-list.ts';
+import { conditionalPrices, type PublishedModel } from '../../../core/prices/list/published.ts';
+import { type Revision, revisePrices } from '../../../core/prices/list/revise.ts';
+import { inputDollars, priceOf, publishedFile, publishedModel, TODAY_MS } from '../../prices.ts';
+
+const SONNET = 'claude-sonnet-4-5';
+const costing = (input: number) => ({
+  input_mtok: input,
+  output_mtok: 15,
+  cache_read_mtok: 0.3,
+  web_searches_kcount: 10,
+});
+
+/** Anthropic's models, with `fields` changed in Sonnet 4.5, which costs $3, and with `first` before them. */
+function fileWith(fields: object | undefined, ...first: object[]): object[] {
+  return publishedFile('anthropic', (models) => [
+    ...first,
+    ...models.flatMap((model) => (model.id === SONNET ? (fields ? { ...model, ...fields } : []) : model)),
+  ]);
+}
+
+const NEW_YEAR_MS = Date.parse('2027-01-01');
+
+function withoutRise(models: readonly PublishedModel[]): object[] {
+  return models.map((model) =>
+    model.id === 'gemini-3.8-flash' ? { ...model, prices: conditionalPrices(model)[0]?.prices } : model,
+  );
+}
+
+function run(file: unknown, current = BUILT_IN): Revision {
+  const steps = revisePrices(current, file, TODAY_MS);
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+function revise(file: unknown, current = BUILT_IN) {
+  const revision = run(file, current);
+  if (revision.kind === 'refused') throw new Error(revision.problem);
+  const data: PublishedData = {
+    ...BUILT_IN,
+    provider: (id) => revision.providers.find((each) => each.id === id),
+  };
+  const book = new PriceBook(new PriceList(data));
+  const changes = revision.changes.filter(({ model }) => !model.endsWith('/*'));
+  return { data, book, changes, dollars: (model: string) => inputDollars(priceOf(book, model)) };
+}
+
+describe('a published file', () => {
+  test('that equals the prices in use changes nothing, in version 2 and in version 3', () => {
+    const providers = fileWith({});
+    expect([revise(providers).changes, revise({ units: {}, providers }).changes]).toEqual([[], []]);
+  });
+
+  test('changes a price, adds a model, and names both', () => {
+    const prices = [{ prices: costing(4) }, { constraint: { start_date: '2027-02-01' }, prices: costing(6) }];
+    const { changes, dollars, book } = revise(
+      fileWith({ prices }, publishedModel('claude-sonnet-9', costing(2))),
+    );
+    expect(changes).toEqual([
+      { model: 'anthropic/claude-sonnet-9', kind: 'added', detail: '$2 / $15' },
+      {
+        model: `anthropic/${SONNET}`,
+        kind: 'changed',
+        detail: '$3 / $15 -> $4 / $15, from 2027-02-01 $6 / $15',
+      },
+    ]);
+    expect([dollars(SONNET), dollars('claude-sonnet-9'), dollars('gpt-5')]).toEqual([4, 2, 1.25]);
+    expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
+  });
+
+  test('calls off an announced rise if it has new models, which shows that it is newer', () => {
+    const file = publishedFile('google', (models) => [
+      publishedModel('gemini-3.9-flash', costing(1)),
+      ...withoutRise(models),
+    ]);
+    expect(inputDollars(revise(file).book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS))).toBe(0.75);
+  });
+
+  test('gives a seller an entry of its own, though that has no price of searches', () => {
+    const entry = publishedModel('gpt-5.4', { input_mtok: 2.75, output_mtok: 16.5, cache_read_mtok: 0.275 });
+    const { book } = revise(publishedFile('azure', (models) => [entry, ...models]));
+    expect(inputDollars(priceOf(book, 'gpt-5.4', 'azure'))).toBe(2.75);
+  });
+
+  test('gives a new model the tiers and the surcharge of its predecessor', () => {
+    const file = publishedFile('google', (models) => [
+      publishedModel('gemini-3.9-flash', costing(1)),
+      ...models,
+    ]);
+    const price = priceOf(revise(file).book, 'gemini-3.9-flash', 'vertex');
+    expect([inputDollars(price), price?.tiers.get('priority')?.inputMicrosPerMTok]).toEqual([1, 1_800_000]);
+    expect(price).toMatchObject({ regionalSurchargePercent: 10, maxOutputTokens: undefined });
+  });
+});
+
+describe('a model keeps its price, with a warning,', () => {
+  const later = (prices: object) => [
+    { prices: costing(3) },
+    { constraint: { start_date: '2027-06-01' }, prices },
+  ];
+
+  test.each<[string, object | undefined, string]>([
+    ['if it vanishes', undefined, 'no longer listed'],
+    ['if it falls below a tenth', { prices: costing(0.29) }, 'or lower (published: $0.29 / $15)'],
+    ['if it rises more than tenfold', { prices: costing(31) }, 'price of input'],
+    ['if it will fall so later', { prices: later(costing(0.01)) }, 'price of input'],
+    ['if it will be free later', { prices: later({}) }, 'price of input'],
+    [
+      'if it is free now, and not later',
+      { prices: [{ prices: {} }, later(costing(3))[1]] },
+      'price of input',
+    ],
+    [
+      'if it loses the price of searches',
+      { prices: { input_mtok: 3, output_mtok: 15 } },
+      'price of searches',
+    ],
+    ['if cache writes become free', { prices: { ...costing(3), cache_write_mtok: 0 } }, 'cache writes'],
+    ['if its rule takes every dated name', { match: { contains: '-2025' } }, 'any name'],
+    ['if it loses its output price', { prices: { input_mtok: 3 } }, 'price of output'],
+    [
+      'if a step falls so',
+      { prices: { ...costing(3), input_mtok: { base: 3, tiers: [{ start: 9, price: 0 }] } } },
+      'price of input',
+    ],
+    [
+      'if a tier falls so',
+      { price_variants: [{ when: { service_tier: 'flex' }, prices: costing(0) }] },
+      'price of input',
+    ],
+    [
+      'if it has an unknown price',
+      { prices: { ...costing(4), thinking_mtok: 9 } },
+      'thinking_mtok is unknown',
+    ],
+    [
+      'if it has an unknown condition',
+      { prices: [{ constraint: { weekday: 1 }, prices: costing(4) }] },
+      'condition',
+    ],
+    ['if its pattern could be slow', { match: { regex: '^(a+)+$' }, prices: costing(4) }, 'could be slow'],
+    ['if its pattern is none', { match: { regex: '(' }, prices: costing(4) }, 'not valid'],
+    ['if its rule matches any name', { match: { regex: '.' }, prices: costing(4) }, 'any name'],
+  ])('%s', (_rule, fields, why) => {
+    const { changes, dollars } = revise(fileWith(fields));
+    expect(changes).toEqual([
+      { model: `anthropic/${SONNET}`, kind: 'refused', detail: expect.stringContaining(why) },
+    ]);
+    expect(dollars(SONNET)).toBe(3);
+  });
+
+  test('if a cheap new entry takes its name, also through the next update', () => {
+    const file = fileWith({}, { id: 'house', match: { starts_with: SONNET }, prices: costing(0.01) });
+    const first = revise(file);
+    expect(first.changes).toContainEqual(
+      expect.objectContaining({ model: 'anthropic/house', kind: 'refused' }),
+    );
+    expect([first.dollars(SONNET), revise(file, first.data).dollars(SONNET)]).toEqual([3, 3]);
+  });
+
+  test("if a seller's new entry would hide that of its maker", () => {
+    const file = publishedFile('azure', (models) => [publishedModel('gpt-5.4', costing(0.0025)), ...models]);
+    const { book, changes } = revise(file);
+    expect([changes[0]?.kind, inputDollars(priceOf(book, 'gpt-5.4', 'azure'))]).toEqual(['refused', 2.5]);
+  });
+
+  test('if its announced rise is missing', () => {
+    const { book, changes } = revise(publishedFile('google', withoutRise));
+    const dollars = inputDollars(book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS));
+    expect([changes[0]?.kind, dollars]).toEqual(['refused', 1.5]);
+  });
+
+  test('if several updates would bring it below a tenth of the built-in one', () => {
+    const first = revise(fileWith({ prices: { ...costing(0.7), cache_write_mtok: 3 } }));
+    expect([
+      first.dollars(SONNET),
+      revise(fileWith({ prices: { ...costing(0.2), cache_write_mtok: 3 } }), first.data).dollars(SONNET),
+    ]).toEqual([0.7, 0.7]);
+  });
+});
+
+test.each([
+  ['claude-opus-9', costing(0.001)],
+  ['claude-opus-9', { input_mtok: 5 }],
+  ['claude-nova-1', {}],
+  ['claude-opus-9', costing(750_000)],
+])('the new model %s at %j, far from its family, is left to the guess', (name, prices) => {
+  const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
+  expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
+});
+
+test.each<[string, unknown, string]>([
+  ['is no list', { models: {} }, 'no list of providers'],
+  ['is empty', [], 'none of the providers'],
+  ['has a negative price', fileWith({ prices: costing(-1) }), `anthropic/${SONNET}: input_mtok is no amount`],
+  ['has a price as a text', fileWith({ prices: { input_mtok: '3' } }), 'input_mtok is no amount'],
+  ['has a model without prices', fileWith({ prices: undefined }), 'prices must be an object'],
+  [
+    'has a wrong date',
+    fileWith({ prices: [{ constraint: { start_date: '2027-13-01' }, prices: {} }] }),
+    'date',
+  ],
+  ['would move the screen', fileWith({ id: '\u001b[2J' }), 'plain characters'],
+  [
+    'has all prices in another unit',
+    publishedFile('anthropic', (models) => models.map((model) => ({ ...model, prices: costing(3e-6) }))),
+    'more than 10 times too high or too low',
+  ],
+  [
+    'has all prices at an eighth',
+    JSON.parse(JSON.stringify(fileWith({})), (key, value) =>
+      typeof value === 'number' && /_mtok$|^base$|^price$/.test(key) ? value / 8 : value,
+    ),
+    'would cost less than half',
+  ],
+  [
+    'is older than the prices in use',
+    publishedFile('openai', (models) => models.map((model) => ({ ...model, price_variants: [] }))),
+    'older than the prices in use',
+  ],
+])('a file that %s is refused as a whole', (_what, file, problem) => {
+  expect(run(file)).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
+});

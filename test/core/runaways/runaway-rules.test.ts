@@ -1,0 +1,209 @@
+import { describe, expect, it } from 'vitest';
+import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
+import { type HashedCall, MAX_SUBJECTS, RunawayRules } from '../../../core/runaways/runaway-rules.ts';
+import { toSentences } from '../../../core/runaways/runaway-words.ts';
+
+const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
+
+function turn(length: number, ...texts: string[]): HashedCall {
+  const news = texts.map((text) => ({ ...fingerprintOf([text]), call: 7, isFailure: false }));
+  return { ...CALL, turn: { length, news } };
+}
+
+/** The first letter of each act; a dot for none. */
+function acts(
+  calls: readonly HashedCall[],
+  { rules = new RunawayRules(), mayStop = true, nowMs = 0 } = {},
+): string {
+  return calls.map((call) => rules.judge(call, nowMs, mayStop)?.act[0] ?? '.').join('');
+}
+
+describe('fingerprints', () => {
+  it.each([
+    ['at 10:41:07', 'at 9:02:59', 'result'],
+    ['on 2026-1-5', 'on 2027-11-30', 'result'],
+    ['took 1.5 s', 'took 12 s', 'result'],
+    ['took 40ms', 'took 7ms', 'result'],
+    ['job 123456789', 'job 987654321', 'result'],
+    ['job 12345678', 'job 87654321', 'shape'],
+    ['1.5 of 7', '2.5 of 7', 'shape'],
+    ['red', 'green', 'nothing'],
+    [`${'a'.repeat(600)}x`, `${'a'.repeat(600)}y`, 'nothing'],
+    ['a'.repeat(600), 'a'.repeat(601), 'shape'],
+  ])('case %#: two texts have the same result, the same shape or nothing in common', (a, b, common) => {
+    const [one, other] = [fingerprintOf([a]), fingerprintOf([b])];
+    expect([one.result === other.result, one.shape === other.shape]).toEqual([
+      common === 'result',
+      common !== 'nothing',
+    ]);
+  });
+});
+
+describe('nothing new', () => {
+  const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
+
+  it('notes from 4 calls, holds from 8, stops at 16, and counts from 0 after that', () => {
+    expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
+  });
+
+  it('goes on holding where it may not stop', () => {
+    expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
+  });
+
+  it('counts a call half in which only numbers changed', () => {
+    expect(acts(range(17).map((length) => turn(length, `${length} %`)))).toBe('........nnnnnnnnh');
+  });
+
+  it('ends with one new result among known ones', () => {
+    expect(acts([...loop(9), turn(10, 'new', 'same'), turn(11, 'same')])).toBe('....nnnnh..');
+  });
+
+  it('takes a log that grows between a fixed head and a fixed reminder for news', () => {
+    const log = (lines: number): string =>
+      `${'head '.repeat(60)}${'-'.repeat(80 * lines)}${' reminder'.repeat(40)}`;
+    expect(acts(range(20).map((length) => turn(length, log(length))))).toMatch(/^\.+$/);
+  });
+
+  it('remembers 16 results', () => {
+    const cycle = (size: number) => range(2 * size).map((at) => turn(at, 'x'.repeat(1 + (at % size))));
+    expect([acts(cycle(16)).at(-1), acts(cycle(17)).at(-1)]).toEqual(['s', '.']);
+  });
+
+  it('does not count a call that is sent again', () => {
+    expect(acts([turn(1, 'same'), ...range(20).map(() => turn(2, 'same'))])).toBe('.'.repeat(21));
+  });
+
+  it('reports how long ago a call that is sent again came first', () => {
+    const rules = new RunawayRules();
+    acts(loop(9), { rules, nowMs: 1_000 });
+    expect(rules.judge(turn(9, 'same'), 31_000, true)).toMatchObject({ act: 'hold', waitedMs: 30_000 });
+    expect(rules.judge(turn(10, 'same'), 32_000, true)).toMatchObject({ act: 'hold', waitedMs: 0 });
+  });
+
+  it('takes runs of the same task for no loop, one after the other or side by side', () => {
+    const run = range(12).map((length) => turn(length, 'x'.repeat(length)));
+    expect(acts([...run, ...run, ...run])).toMatch(/^\.+$/);
+    expect(acts(run.flatMap((call) => range(20).map(() => call)))).toMatch(/^\.+$/);
+  });
+
+  it('is not reset by other conversations, until it is forgotten for them', () => {
+    const actBehind = (others: number): string => {
+      const between = range(others).map((at) => ({ ...turn(1, 'title'), conversation: at + 1 }));
+      return acts([...loop(8), ...between, turn(9, 'same')]).slice(-1);
+    };
+    expect([actBehind(MAX_SUBJECTS), actBehind(2 * MAX_SUBJECTS)]).toEqual(['h', '.']);
+  });
+});
+
+describe('hammering', () => {
+  function fail(
+    rules: RunawayRules,
+    timesMs: readonly number[],
+    status = 429,
+    retryAfterMs?: number,
+  ): RunawayRules {
+    for (const atMs of timesMs) rules.answered(CALL, status, retryAfterMs, atMs);
+    return rules;
+  }
+  const pauseAt = (rules: RunawayRules, nowMs: number, call = CALL): number => {
+    const verdict = rules.judge(call, nowMs, true);
+    return verdict?.rule === 'hammering' ? verdict.forMs : 0;
+  };
+
+  it.each([
+    [429, undefined, 30_000],
+    [500, 5_000, 5_000],
+    [529, 86_400_000, 600_000],
+    [400, undefined, 0],
+  ])('ten answers %i with a wait of %s pause for %i ms', (status, retryAfterMs, pauseMs) => {
+    expect(pauseAt(fail(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
+  });
+
+  it('needs them within a minute', () => {
+    const pauseAfter = (lastMs: number): number =>
+      pauseAt(fail(new RunawayRules(), [...range(9), lastMs]), lastMs);
+    expect([pauseAfter(60_001), pauseAfter(60_002)]).toEqual([30_000, 0]);
+  });
+
+  it('needs ten in a row, and spares other models', () => {
+    const rules = fail(fail(fail(new RunawayRules(), range(9)), [10], 200), range(9));
+    expect(pauseAt(rules, 10)).toBe(0);
+    expect(pauseAt(fail(rules, [10]), 10, { ...CALL, target: 2 })).toBe(0);
+    expect(pauseAt(rules, 10)).toBe(30_000);
+  });
+
+  it('lets one call through after each pause, until the client has kept quiet for a minute', () => {
+    const rules = fail(new RunawayRules(), range(10));
+    for (const atMs of [30_010, 60_010, 90_010]) {
+      expect(pauseAt(fail(rules, [atMs - 1]), atMs)).toBe(0);
+      expect(pauseAt(fail(rules, [atMs]), atMs)).toBe(30_000);
+    }
+    expect(pauseAt(fail(rules, [180_011]), 180_011)).toBe(0);
+  });
+});
+
+describe('explosion', () => {
+  const FAMILY = 99;
+  const of = (agent: number, parent = 0): HashedCall => ({
+    ...CALL,
+    lineage: { family: FAMILY, agent, parent },
+  });
+  const nested = (agents: number): HashedCall[] => range(agents).map((at) => of(100 + at, 1));
+
+  it('holds nested and new agents for ten minutes, and no others', () => {
+    const how = { rules: new RunawayRules(), mayStop: false };
+    expect(acts([of(1), ...nested(8)], how)).toBe('........h');
+    expect(acts([CALL, of(1), of(101, 1), of(2)], { ...how, nowMs: 599_999 })).toBe('..hh');
+    expect(acts([of(101, 1), of(2)], { ...how, nowMs: 600_000 })).toBe('..');
+  });
+
+  it('has a quarantine that holds for the same agents, and counts from 0 after it', () => {
+    const rules = new RunawayRules();
+    expect(acts([of(1), ...nested(8)], { rules })).toBe('........s');
+    const isMeant = (call: HashedCall): boolean => rules.subjectsOf(call).includes(FAMILY);
+    expect([CALL, of(1), of(101, 1), of(2)].map(isMeant)).toEqual([false, false, true, true]);
+    expect(acts(nested(9), { rules })).toBe('.........');
+  });
+
+  it('forgets agents that began more than ten minutes ago', () => {
+    const rules = new RunawayRules();
+    acts([of(1), ...nested(7), ...range(31).map((at) => of(1 + at))], { rules });
+    expect(acts([of(200, 1)], { rules, nowMs: 600_001 })).toBe('.');
+  });
+
+  it.each([
+    [
+      'stop',
+      true,
+      true,
+      'Subagents of a began 8 agents in 10 minutes. They were stopped; no new ones until T; `R` lets them go on.',
+    ],
+    ['stop', false, true, 'a began 8 agents in 10 minutes. No new ones until T; `R` lets them go on.'],
+    [
+      'hold',
+      true,
+      true,
+      'Subagents of a began 8 agents in 10 minutes. Each call of theirs and of new ones waits a minute until T.',
+    ],
+    [
+      'hold',
+      false,
+      false,
+      'a began 8 agents in 10 minutes. With Throttle each call of new ones would wait a minute until T.',
+    ],
+  ] as const)('says what follows: %s, nested %s, enforced %s', (act, isNested, isEnforced, said) => {
+    const verdict = {
+      rule: 'explosion',
+      act,
+      subject: 1,
+      isFirst: true,
+      forMs: 600_000,
+      agents: 8,
+      isNested,
+    } as const;
+    expect(toSentences(verdict, { agent: 'a', wallMs: 0, isEnforced, resume: 'R' })).toBe(
+      said.replace(' T;', ' 1970-01-01T00:10:00Z;').replace(' T.', ' 1970-01-01T00:10:00Z.'),
+    );
+  });
+});

@@ -1,0 +1,176 @@
+import { describe, expect, it } from 'vitest';
+import type { NewItem } from '../../../core/runaways/conversation.ts';
+import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
+import { Ladder } from '../../../core/runaways/ladder.ts';
+import { RecentTable } from '../../../core/runaways/recent-table.ts';
+import { type HashedCall, RunawayRules } from '../../../core/runaways/runaway-rules.ts';
+import { toFinding } from '../../../core/runaways/runaway-words.ts';
+
+const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
+const FAMILY = 99;
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
+
+/** It brings the same result each time, but for `change`. */
+function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
+  return { ...CALL, turn: { length, news: [{ result: 5, shape: 6, call: 7, isFailure: false, ...change }] } };
+}
+
+const by = (agent: number, call = CALL): HashedCall => ({
+  ...call,
+  lineage: { family: FAMILY, agent, parent: 0 },
+});
+
+/** The first letter of each act, a capital if people are notified; a dot for none. */
+function acts(rules: RunawayRules, calls: readonly HashedCall[], nowMs = 0, mayStop = true): string {
+  const verdicts = calls.map((call) => rules.judge(call, nowMs, mayStop));
+  return verdicts.map((each) => (each?.isFirst ? each.act.toUpperCase() : each?.act)?.[0] ?? '.').join('');
+}
+
+const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length));
+const agents = (count: number): HashedCall[] => range(count).map((agent) => by(agent));
+
+describe('a loop', () => {
+  it('is reported at its first hold and at its stop, and so is the next one', () => {
+    expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
+  });
+
+  it('has its calls and what they cost, without those that brought news', () => {
+    const rules = new RunawayRules();
+    rules.spent(CALL, 1);
+    for (const call of loop(16)) {
+      rules.judge(call, 0, true);
+      rules.spent(call, 100_000);
+    }
+    const verdict = rules.judge(turn(17), 0, true);
+    expect(verdict).toMatchObject({ rule: 'nothing_new', subject: 1, calls: 16, spentMicros: 1_500_000 });
+    expect(verdict && toFinding(verdict, 'a')).toBe('a learned nothing new in 16 calls, which cost $1.50');
+  });
+
+  it('has a quarantine that holds for its conversation', () => {
+    expect(new RunawayRules().subjectsOf(CALL)).toEqual([CALL.conversation]);
+  });
+
+  it('is none where calls add no result or message', () => {
+    const calls = range(5).map((length) => ({ ...CALL, turn: { length, news: [] } }));
+    expect(acts(new RunawayRules(), calls)).toBe('.....');
+  });
+
+  it.each<[string, (at: number) => Partial<NewItem>, string]>([
+    ['the same failure', () => ({ isFailure: true }), '....nn'],
+    ['the same success', () => ({}), '......'],
+    ['other failures', (at) => ({ isFailure: true, result: 100 * at }), '......'],
+    ['successes that read as a failure did', (at) => ({ isFailure: at === 1 }), '......'],
+  ])('of ever other calls is one only with the same failure: %s', (_, change, letters) => {
+    const calls = range(6).map((at) => turn(at, { call: at, ...change(at) }));
+    expect(acts(new RunawayRules(), calls)).toBe(letters);
+  });
+
+  it('counts a known result whole, also beside others of its shape', () => {
+    const calls = [5, 8, 9, 5, 5, 5].map((result, at) => turn(at + 1, { result }));
+    expect(acts(new RunawayRules(), calls)).toBe('.....n');
+  });
+});
+
+describe('a result', () => {
+  it.each([
+    ['at 9:02', 'at 9:03', true],
+    ['1,234,567 rows', '1,234,568 rows', true],
+    ['1234 5678 90', '1234 5678 91', false],
+    ['step 1. so', 'step 2. so', false],
+    ['at 1: go', 'at 2: go', false],
+    ['the 1_spec', 'the 2_spec', false],
+  ])('"%s" is the same as "%s": %s', (a, b, isSame) => {
+    expect(fingerprintOf([a]).result === fingerprintOf([b]).result).toBe(isSame);
+  });
+});
+
+describe('hammering', () => {
+  function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
+    for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
+    return rules;
+  }
+
+  it('is reported once, and again only after a quiet minute', () => {
+    const rules = fail(new RunawayRules(), 10, 0);
+    expect(acts(rules, [CALL, CALL])).toBe('Dd');
+    expect(acts(rules, [CALL], 30_000)).toBe('.');
+    expect(acts(fail(rules, 1, 90_000), [CALL], 90_000)).toBe('d');
+    expect(acts(fail(rules, 10, 180_001), [CALL], 180_001)).toBe('D');
+  });
+});
+
+describe('an explosion', () => {
+  const EXPLOSION = { rule: 'explosion', subject: FAMILY, agents: 40, isNested: false };
+
+  it.each([
+    [600_000, { ...EXPLOSION, act: 'stop', isFirst: true, forMs: 600_000 }],
+    [600_001, undefined],
+  ])('is the 40th agent within ten minutes: after %i ms', (afterMs, verdict) => {
+    const rules = new RunawayRules();
+    expect(acts(rules, agents(39), 1_000)).toBe('.'.repeat(39));
+    expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
+  });
+
+  it('is reported once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
+    const rules = new RunawayRules();
+    expect(acts(rules, agents(41), 0, false).slice(-3)).toBe('.Hh');
+    expect(acts(rules, agents(80).slice(41), 1_000, false)).toBe('h'.repeat(39));
+    const verdict = { ...EXPLOSION, act: 'hold', isFirst: false, forMs: 599_000 };
+    expect(rules.judge(by(40), 1_000, false)).toEqual(verdict);
+  });
+
+  it('that holds goes before the note of a loop, and not before its hold', () => {
+    const rules = new RunawayRules();
+    acts(rules, agents(40), 0, false);
+    const met = loop(9).map((call) => rules.judge(by(40, call), 0, false)?.rule);
+    expect(met).toEqual([...Array(8).fill('explosion'), 'nothing_new']);
+  });
+
+  it('that stops goes before the hold of a loop', () => {
+    const rules = new RunawayRules();
+    acts(rules, [...agents(39), ...loop(9)]);
+    expect(rules.judge(by(40, turn(10)), 0, true)).toMatchObject({ rule: 'explosion', act: 'stop' });
+  });
+});
+
+describe('a wait that was announced', () => {
+  const withWaits = (...waitsMs: number[]): Ladder => {
+    const ladder = new Ladder();
+    for (const waitMs of waitsMs) ladder.denied(1, waitMs, 0);
+    return ladder;
+  };
+  const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
+
+  it('is watched until 5 s after the latest end', () => {
+    expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
+  });
+
+  it('is kept by a call that is 100 ms early', () => {
+    expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
+  });
+
+  it('lets one call pass, within 5 s of its end', () => {
+    const ladder = withWaits(10_000, 60_000);
+    expect([actAt(ladder, 15_000), actAt(ladder, 15_000)]).toEqual([undefined, 'hold']);
+    expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
+  });
+
+  it('and ignored is news only with the first denial', () => {
+    const ladder = withWaits(60_000);
+    const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
+    expect(areFirst).toEqual([false, false, false, false, true, false]);
+  });
+
+  it('is not touched by the release of a call that is not known', () => {
+    const ladder = withWaits(60_000);
+    ladder.released(2);
+    expect(actAt(ladder, 0)).toBe('hold');
+  });
+});
+
+it('a table of recent keys deletes an older one too, and asking for unknown ones displaces none', () => {
+  const table = new RecentTable<string>(2);
+  for (const key of range(3)) table.set(key, 'kept');
+  table.delete(1);
+  expect([1, 4, 5, 6, 7, 2].map((key) => table.get(key) ?? '').join()).toBe(',,,,,kept');
+});

@@ -1,0 +1,15 @@
+import type { StopTarget } from '../../../core/policy/stop-rule.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
+
+/** A stop by ann without an end, but for `change`. */
+export function actionOf(target: StopTarget, change: Partial<StopAction> = {}): StopAction {
+  return {
+    kind: 'stop',
+    by: 'ann',
+    atMs: 0,
+    untilMs: Number.POSITIVE_INFINITY,
+    reason: '',
+    target,
+    ...change,
+  };
+}

@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import { GuardedStops } from '../../../core/stops/guarded-stops.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
+import { actionOf } from './actions.ts';
+
+const STOP = actionOf({ agent: 'coder' }, { untilMs: 60_000 });
+const RESUME: StopAction = { ...STOP, kind: 'resume' };
+
+it('what was resumed before the start is not stopped', () => {
+  const guarded = new GuardedStops([STOP, RESUME]);
+  guarded.follow([STOP, RESUME]);
+  expect(guarded.stops).toEqual([]);
+});
+
+it.each([
+  ['a resume', [STOP, RESUME]],
+  ['an earlier end', [STOP, { ...STOP, untilMs: 1 }]],
+  ['an empty file', []],
+  ['a line from the future', [STOP, actionOf({ agent: 'other' }, { atMs: 1e12 })]],
+])('%s lifts no stop', (_, acts) => {
+  const guarded = new GuardedStops([STOP]);
+  guarded.follow(acts);
+  expect(guarded.stops).toContain(STOP);
+});
+
+it('a stop that was resumed in the file before it was read holds', () => {
+  const guarded = new GuardedStops([]);
+  guarded.follow([STOP, RESUME]);
+  expect(guarded.stops).toEqual([STOP]);
+});
+
+it('a lifted stop stays lifted until it is made again, whatever older readings come', () => {
+  const guarded = new GuardedStops([STOP]);
+  guarded.lift(STOP.target);
+  for (const acts of [[], [STOP, RESUME]]) guarded.follow(acts);
+  expect(guarded.stops).toEqual([]);
+  guarded.follow([STOP, RESUME, STOP]);
+  expect(guarded.stops).toEqual([STOP]);
+});
+
+it.each([60_000, 60_001])('a stop that ends no sooner replaces that of its target: at %i', (untilMs) => {
+  const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
+  const guarded = new GuardedStops([other, STOP]);
+  guarded.follow([other, STOP, again]);
+  expect(guarded.stops).toEqual([other, again]);
+});
+
+it('to lift a stop leaves those of other targets', () => {
+  const other = actionOf({ agent: 'other' });
+  const guarded = new GuardedStops([STOP, other]);
+  guarded.lift(STOP.target);
+  expect(guarded.stops).toEqual([other]);
+});

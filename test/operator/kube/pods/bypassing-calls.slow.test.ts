@@ -1,0 +1,127 @@
+// From the report of a real sidecar, through real replicas and their store, to the condition of a policy.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { conditionOf } from '../../../../operator/kube/api/resource.ts';
+import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
+import { newestTraffic } from '../../../../operator/kube/pods/bypassing-calls.ts';
+import { toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
+import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts';
+import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
+import { createClock } from '../../../../runtime/clock.ts';
+import { createFolder } from '../../../folder.ts';
+import { call, startControlled } from '../../../sidecar/control/controlled.ts';
+import { policyOf } from '../../../sidecar/governed.ts';
+import { ControlWorld, type WorldReplica } from '../../control-world.ts';
+import { allow, readPolicy } from '../sample-policies.ts';
+
+const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
+const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
+/** A name is held for the whole machine, and other tests need the usual one. */
+const workload = { pod: 'calls-past' };
+const PATIENCE = { timeout: 90_000 };
+
+/** The state folder of a pod whose sidecar has seen a call go past it just now. */
+function createPodState() {
+  const sightings = [{ ...PAST, certainty: 'sure', isAtProvider: true, seenAtMs: Date.now() }];
+  const kept = { format: 1, startedAtMs: 5, changedAtMs: 5, hasCalled: false, excused: [], sightings };
+  const folder = createFolder({ 'pod-traffic.json': JSON.stringify(kept) });
+  onTestFinished(folder.remove);
+  const file = folder.pathOf('pod-traffic.json');
+  const age = (): void =>
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/"seenAtMs":\d+/, '"seenAtMs":5'));
+  return { settings: { podState: folder.path }, age };
+}
+
+/** `Enforced` of a policy for one pod, as this replica would write it. Without tokens the uid of a sidecar's pod is empty. */
+function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): () => string {
+  const pod = readAgentPod({
+    metadata: { namespace: 'agents', name: 'a', uid, labels: { app: 'coder' } },
+    spec: { initContainers: [{ name: 'flyball' }] },
+    status: { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] },
+  });
+  const viewer = new ClusterViewer({
+    policies: { isSynced: true, resources: [], version: '1' },
+    watch: { isSynced: true, version: '1', namespaceLabels: new Map(), pods: new Map([['agents/a', pod]]) },
+    store: createMemoryStore(createClock(), world.keys),
+    state: () => replica.state,
+  });
+  onTestFinished(() => viewer.close());
+  return () => {
+    const { view } = viewer;
+    if (view === undefined) return 'it does not publish';
+    const status = toPolicyStatus(
+      readPolicy(allow(1)),
+      { ...view, revisionOf: () => 0, ownerless: new Set() },
+      0,
+    );
+    const { status: isEnforced, reason, message } = conditionOf(status, 'Enforced');
+    return `${isEnforced} ${reason}: ${message}`;
+  };
+}
+
+async function startWorld() {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  return { world, first: await world.start(POLICIES) };
+}
+
+const trafficAt = async (replica: WorldReplica) =>
+  (await replica.view()).sidecars.map(({ traffic }) => traffic);
+
+it('CallsPastSidecar survives a takeover of the publisher, and clears by itself', async () => {
+  const { world, first } = await startWorld();
+  const { settings, age } = createPodState();
+  const sidecar = await startControlled([first.address], { settings, workload });
+  const said =
+    /^False CallsPastSidecar: 1 of 1 pods call past their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
+  await expect.poll(watchCondition(world, first), PATIENCE).toMatch(said);
+  // A new pod of the same name, as in a StatefulSet.
+  await expect.poll(watchCondition(world, first, 'another'), PATIENCE).toMatch(/^True/);
+
+  const second = await world.start(POLICIES);
+  await expect.poll(() => trafficAt(second), PATIENCE).toMatchObject([{ past: PAST }]);
+  const condition = watchCondition(world, second);
+  await first.close();
+  await expect.poll(condition, PATIENCE).not.toBe('it does not publish');
+  expect(condition()).toMatch(said);
+
+  // The register of the first replica still has the old report.
+  await sidecar.close();
+  age();
+  await startControlled([second.address], { settings, workload });
+  await expect.poll(condition, PATIENCE).toMatch(/^True Enforced/);
+});
+
+it('a pod counts as unused until its first call', async () => {
+  const { first } = await startWorld();
+  const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
+  await expect.poll(() => trafficAt(first), PATIENCE).toMatchObject([{ unusedSinceMs: 5 }]);
+  await call(sidecar);
+  await expect
+    .poll(() => trafficAt(first), PATIENCE)
+    .toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
+});
+
+it('a pod whose Claude Code calls through the sidecar is not accused of connecting to Anthropic', async () => {
+  const { first } = await startWorld();
+  const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
+  await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
+  await expect
+    .poll(() => trafficAt(first), PATIENCE)
+    .toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
+});
+
+it('a sidecar outside a pod looks at nothing, and reports nothing', async () => {
+  const { world, first } = await startWorld();
+  const sidecar = await startControlled([first.address], { workload });
+  await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);
+  await expect.poll(watchCondition(world, first), PATIENCE).toMatch(/^True Enforced/);
+  expect(await sidecar.metrics()).not.toMatch(/^flyball_pod_sockets_visible/m);
+});
+
+it('the newest report of a pod counts, in whichever order replicas list it', () => {
+  const reports = [{ traffic: { changedAtMs: 1, past: PAST } }, { traffic: { changedAtMs: 2 } }, {}];
+  for (const listed of [reports, reports.toReversed()])
+    expect(newestTraffic(listed, () => 'pod').get('pod')).toEqual({ changedAtMs: 2 });
+});

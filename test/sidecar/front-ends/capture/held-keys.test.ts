@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { CapturedHosts } from '../../../../sidecar/front-ends/capture/captured-hosts.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { KeyedDispatcher } from '../../../../sidecar/upstream/keyed-dispatcher.ts';
+import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { defaultSettings } from '../../defaults.ts';
+
+it.each([
+  ['openai', 'api.openai.com'],
+  ['openai.1', 'gateway.test'],
+])('a captured call gets the key that is held for %s only at %s', (address, meant) => {
+  const settings = { ...defaultSettings(), providerKeys: new Map([[address, '/keys/openai']]) };
+  const ofContainers = new Map([['openai.1', new URL('https://gateway.test/v1')]]);
+  const hosts = new CapturedHosts(openUpstreams(settings, PROVIDERS, ofContainers, SILENT));
+  const keyed = ['api.openai.com', 'eu.api.openai.com', 'gateway.test'].filter(
+    (name) =>
+      hosts.find('https', name)?.find('POST', '/v1/chat/completions')?.upstream.dispatcher instanceof
+      KeyedDispatcher,
+  );
+  expect(keyed).toEqual([meant]);
+});

@@ -1,0 +1,119 @@
+// What a sidecar in a pod leaves for its agents, and for its own next start.
+
+import { once } from 'node:events';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect, rootCertificates } from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
+import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
+import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
+import { openPodCapture, type PodCapture } from '../../../../sidecar/front-ends/capture/pod-capture.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
+import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { temporaryFolder } from '../../../temporary-folder.ts';
+import { defaultSettings } from '../../defaults.ts';
+
+const DAY_MS = 86_400_000;
+
+type Start = {
+  readonly settings?: Partial<SidecarSettings>;
+  readonly days?: number;
+  readonly proxy?: string;
+};
+
+function createPod(given: Partial<PodCapture> = {}) {
+  const pod = {
+    mode: 'hooks',
+    port: 0,
+    hookFolder: temporaryFolder(),
+    stateFolder: temporaryFolder(),
+    ...given,
+  } as const;
+  const warnings: string[] = [];
+  const log = { warn: (message: string, fields?: object) => warnings.push(message + JSON.stringify(fields)) };
+  const read = (name: string): string => readFileSync(join(pod.hookFolder, name), 'utf8');
+  const start = async ({ settings, days = 0, proxy = '' }: Start = {}) => {
+    const table = openUpstreams({ ...defaultSettings(), ...settings }, PROVIDERS, new Map(), log);
+    const options = { ...table.options, proxy: { httpProxy: '', httpsProxy: proxy, noProxy: '' } };
+    const { close, port } = await openPodCapture(pod, {
+      table: { ...table, options },
+      // No request is sent.
+      proxy: { accept: () => undefined } as unknown as CaptureContext['proxy'],
+      ownProxy: undefined,
+      clock: { nowMs: () => 0, wallMs: () => Date.now() + days * DAY_MS },
+      log,
+    });
+    onTestFinished(close);
+    const told: { ca: string; names: string[]; addresses: string[] } = JSON.parse(read('capture.json'));
+    return { ...told, port };
+  };
+  return { ...pod, warnings, read, start, saved: join(pod.stateFolder, 'capture-certificates.json') };
+}
+
+async function isTrusted(port: number, ca: string): Promise<boolean> {
+  const socket = connect({ host: '127.0.0.1', port, servername: 'api.openai.com', ca });
+  onTestFinished(() => void socket.destroy());
+  return once(socket, 'secureConnect').then(
+    () => true,
+    () => false,
+  );
+}
+
+it('an agent that has read the CA trusts the next sidecar of its pod, and that of no other pod', async () => {
+  const pod = createPod();
+  const { ca } = await pod.start();
+  expect(await isTrusted((await pod.start({ days: 700 })).port, ca)).toBe(true);
+  expect(await isTrusted((await createPod().start()).port, ca)).toBe(false);
+});
+
+it("every user can read the hooks, and only the sidecar's user its key", async () => {
+  const { start, hookFolder, read, saved } = createPod();
+  await start();
+  const files = readdirSync(hookFolder).sort();
+  expect(files).toEqual(['capture.json', 'commonjs-entry.cjs', 'preload.cjs', 'sitecustomize.py']);
+  expect(files.map((name) => statSync(join(hookFolder, name)).mode & 0o777)).toEqual(files.map(() => 0o644));
+  expect(files.map(read).join()).not.toContain('PRIVATE KEY');
+  expect(statSync(saved).mode & 0o777).toBe(0o600);
+});
+
+it('a sidecar that knows more hosts keeps the CA, and names those that wait for a new pod', async () => {
+  const { start, warnings } = createPod();
+  const first = await start();
+  const second = await start({
+    settings: { upstreams: new Map([['crm', new URL('https://crm.test:8443/')]]) },
+  });
+  expect(second).toEqual({ ...first, port: second.port });
+  expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.*crm\.test/)]);
+});
+
+it.each([
+  ['near their end', 780, (text: string) => text],
+  ['damaged', 0, (text: string) => text.slice(0, -9)],
+])('certificates that are %s are replaced once, with a warning that has no key', async (_, days, change) => {
+  const { start, saved, warnings } = createPod();
+  const first = await start();
+  writeFileSync(saved, change(readFileSync(saved, 'utf8')));
+  const second = await start({ days });
+  expect(second.ca).not.toBe(first.ca);
+  expect((await start({ days })).ca).toBe(second.ca);
+  expect(warnings).toEqual([expect.stringMatching(/replace the pod\{"file":"[^"]+"\}$/)]);
+});
+
+it("under all, agents trust the public roots, the sidecar, and the pod's CAs as they appear", async () => {
+  const file = join(temporaryFolder(), 'company.pem');
+  const { start, read } = createPod({ mode: 'all' });
+  const { ca } = await start({ settings: { podCas: file } });
+  expect(read('NODE_EXTRA_CA_CERTS.pem')).toBe(ca);
+  const company = createCertificates(['corp.test'], Date.now()).ca.trim();
+  writeFileSync(file, company);
+  await expect.poll(() => read('NODE_EXTRA_CA_CERTS.pem'), { timeout: 10_000 }).toBe(`${company}\n${ca}`);
+  for (const each of [rootCertificates[0], company, ca]) expect(read('SSL_CERT_FILE.pem')).toContain(each);
+});
+
+it('a sidecar does not start if agents would lack the hooks, or if it would be its own proxy', async () => {
+  const { start, hookFolder } = createPod();
+  await expect(start({ proxy: 'http://127.0.0.1:0' })).rejects.toThrow('names this sidecar');
+  rmSync(hookFolder, { recursive: true });
+  await expect(start()).rejects.toThrow('the hooks cannot be written');
+});

@@ -1,0 +1,46 @@
+// The parsers of the forward proxy.
+
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { CLEAN_ID } from '../../../../core/call/call.ts';
+import { NAME } from '../../../../runtime/name-parsers.ts';
+import {
+  parseAbsoluteTarget,
+  parseCaller,
+  parseTunnelTarget,
+} from '../../../../sidecar/front-ends/forward-proxy/destination.ts';
+import { damaged } from '../../../damaged-text.ts';
+
+const AUTHORITIES = fc.constantFrom(
+  'A.test.:443',
+  '[::FFFF:1.2.3.4]:80',
+  '0x7f.1:8080',
+  'u@a.test:1',
+  'a_b:65535',
+);
+
+it('a target names no destination, or the one that a URL parser finds, in one spelling', () => {
+  const urls = AUTHORITIES.map((authority) => `http://${authority}/a?b`);
+  fc.assert(
+    fc.property(damaged(fc.oneof(AUTHORITIES, urls)), (target) => {
+      const absolute = parseAbsoluteTarget(target);
+      const destination = absolute?.destination ?? parseTunnelTarget(target);
+      if (destination === undefined) return;
+      const { url, host, port } = destination;
+      expect(url.origin).toBe(new URL(absolute ? target : `http://${target}`).origin);
+      expect(host).toMatch(CLEAN_ID);
+      expect(parseTunnelTarget(`${host.includes(':') ? `[${host}]` : host}:${port}`)).toMatchObject({
+        host,
+        port,
+      });
+    }),
+  );
+});
+
+it('a login is invalid, or has the name of an agent', () => {
+  fc.assert(
+    fc.property(damaged(fc.constant('coder:run-1')), (login) => {
+      expect(parseCaller(`Basic ${Buffer.from(login).toString('base64')}`)?.agent ?? 'none').toMatch(NAME);
+    }),
+  );
+});

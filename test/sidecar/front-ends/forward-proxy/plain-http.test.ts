@@ -1,0 +1,191 @@
+// Requests that name another host in their target.
+
+import { ProxyAgent, fetch as proxiedFetch } from 'undici';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createCertificate } from '../../../certificate.ts';
+import { createFolder } from '../../../folder.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { startAgent } from '../../a2a/agent.ts';
+import { ask as askAgent, connect } from '../../a2a/world.ts';
+import { policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { chatBody } from '../http/chat.ts';
+import { type Asked, RESULT, startProxy } from './world.ts';
+
+const PER_HOST = policyOf([
+  '{name: hosts, unit: Requests, per: [upstream], rates: [{limit: 2, window: 1h}], onLimit: {action: Deny}}',
+]);
+const OPEN = '{name: all, unit: Requests, rates: [{limit: 1G, window: 1m}]}';
+
+const post = (json: unknown): Asked => ({
+  method: 'POST',
+  headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
+  body: JSON.stringify(json),
+});
+
+describe('plain HTTP through the forward proxy', () => {
+  it('goes unchanged to the proxy that the agent had before, without our headers', async () => {
+    const { ask, seen, sidecar } = await startProxy(PER_HOST);
+    const headers = {
+      'proxy-authorization': `Basic ${btoa('coder:run-1')}`,
+      'flyball-user': 'ann',
+      'x-a': 'b',
+    };
+    const url = 'http://tools.test:8080/a//@scope%2fname?q=%2e';
+    expect(await ask(url, { method: 'PUT', headers, body: 'é 1' })).toMatchObject({
+      status: 200,
+      body: RESULT,
+    });
+    expect(seen).toMatchObject([
+      { line: `PUT ${url}`, headers: { host: 'tools.test:8080', 'x-a': 'b' }, body: 'é 1' },
+    ]);
+    expect(seen[0]?.headers).not.toHaveProperty('flyball-user');
+    expect((await ask('http://tools.test/moved')).headers.location).toBe('/new');
+    await until(sidecar.usage, (rows) => rows.length === 2);
+    expect(sidecar.usage()[1]).toMatchObject({ agent: 'coder', upstream: 'tools.test', subject: 'a' });
+  });
+
+  it('counts every spelling and port of a host as one upstream', async () => {
+    const { ask } = await startProxy(PER_HOST);
+    const statuses = [];
+    for (const host of ['a.test', 'A.TEST.:81', 'a.test:80', 'b.test'])
+      statuses.push((await ask(`http://${host}`)).status);
+    expect(statuses).toEqual([200, 200, 429, 200]);
+  });
+
+  it('has its MCP calls and its paths judged by the rules on tools', async () => {
+    const { ask, seen } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'));
+    const call = (name: string) => post({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name } });
+    expect((await ask('http://files.test/mcp', call('read_file'))).body).toBe(RESULT);
+    const denied = await ask('http://files.test/mcp', call('delete_file'));
+    expect(JSON.parse(denied.body)).toMatchObject({ result: { isError: true } });
+    expect((await ask('http://files.test/v1/delete_file')).status).toBe(403);
+    expect((await ask('http://files.test/v1/%64elete_file')).status).toBe(400);
+    expect(seen).toHaveLength(1);
+  });
+
+  it('leaves the card of an A2A agent as it is, counts its messages, and denies them in its words', async () => {
+    const agent = await startAgent({ reply: async ({ text }) => `got ${text}` });
+    const { url } = await startProxy(PER_HOST, {
+      settings: { upstreams: new Map([['helper', new URL(agent.url)]]) },
+    });
+    const dispatcher = new ProxyAgent(url);
+    onTestFinished(() => dispatcher.destroy());
+    vi.stubGlobal('fetch', (input: string, init: object) => proxiedFetch(input, { ...init, dispatcher }));
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const client = await connect(agent.url);
+    expect([await askAgent(client, 'one'), await askAgent(client, 'two')]).toEqual(['got one', 'got two']);
+    await expect(askAgent(client, 'three')).rejects.toThrow(/^(?!.*problem-types).*Limit reached/s);
+    expect(agent.jobs).toHaveLength(2);
+  });
+
+  it('sends a denied host not even the messages that MCP has for free', async () => {
+    const { ask, seen } = await startProxy(policyOf(['{name: no, unit: Concurrency, max: 0}']));
+    for (const method of ['tools/list', 'notifications/initialized'])
+      await ask('http://mcp.test/mcp', post({ jsonrpc: '2.0', id: 1, method }));
+    await ask('http://mcp.test/mcp', { headers: { 'mcp-session-id': 'a' } });
+    expect(seen).toEqual([]);
+  });
+
+  it("counts as the named upstream whose URL it has, with a provider's tokens", async () => {
+    const { ask, provider, sidecar } = await startProxy(policyOf([OPEN]));
+    const asked = post(chatBody({}));
+    const headers = { ...asked.headers, authorization: 'Bearer key' };
+    expect((await ask(`${provider.openaiBaseUrl}/chat/completions`, { ...asked, headers })).status).toBe(200);
+    const [row] = await until(sidecar.usage, ([first]) => (first?.outputTokens ?? 0) > 0);
+    expect(row).toMatchObject({ upstream: 'openai', outputTokens: provider.meter.total().outputTokens });
+  });
+
+  it('cannot leave the URL of a named upstream by a path that its server reads differently', async () => {
+    const { ask, provider } = await startProxy(policyOf([OPEN]), { upstreams: { mail: '/tools' } });
+    const asked = post(chatBody({}));
+    const headers = { ...asked.headers, authorization: 'Bearer key' };
+    for (const path of ['/tools/../v1/chat/completions', '/tools/%2e%2e/v1/chat/completions'])
+      expect((await ask(provider.url + path, { ...asked, headers })).headers['flyball-reason']).toBe(
+        'MALFORMED_REQUEST',
+      );
+    expect(provider.meter.total().calls).toBe(0);
+  });
+
+  it('reaches no host under a stop, not even for its agent card', async () => {
+    const { ask, seen, change } = await startProxy(policyOf([OPEN]));
+    expect((await ask('http://a.test/.well-known/agent-card.json')).status).toBe(200);
+    change(policyOf([OPEN], '  stops: [{allCalls: true, reason: it leaks}]\n'));
+    await until(
+      () => ask('http://a.test/'),
+      ({ status }) => status === 403,
+    );
+    const before = seen.length;
+    expect((await ask('http://b.test/.well-known/agent-card.json')).status).toBe(403);
+    expect(seen).toHaveLength(before);
+  });
+
+  it('reaches a new host after the file of the CAs is gone', async () => {
+    const folder = createFolder();
+    const { certFile } = await createCertificate(folder, 'company', 'DNS:localhost');
+    const { ask } = await startProxy(policyOf([OPEN]), { settings: { upstreamCa: certFile } });
+    folder.remove();
+    expect((await ask('http://a.test/')).body).toBe(RESULT);
+  });
+
+  it("reaches neither the sidecar's own routes, nor a provider past its meter", async () => {
+    const { ask, tunnel, seen, url } = await startProxy(policyOf([OPEN]));
+    const own = new URL(url).port;
+    for (const [authority, reason] of [
+      [`127.0.0.1:${own}`, 'UNKNOWN_ROUTE'],
+      [`2130706433:${own}`, 'UNKNOWN_ROUTE'],
+      [`[::ffff:7f00:1]:${own}`, 'UNKNOWN_ROUTE'],
+      [`LOCALHOST.:${own}`, 'UNKNOWN_ROUTE'],
+      ['api.openai.com:443', 'ROUTE_NOT_METERED'],
+      ['europe-west4-aiplatform.googleapis.com:443', 'ROUTE_NOT_METERED'],
+      ['aiplatform.eu.rep.googleapis.com:443', 'ROUTE_NOT_METERED'],
+      ['eu.api.openai.com.:443', 'ROUTE_NOT_METERED'],
+    ]) {
+      expect((await ask(`http://${authority}/v1/top`)).headers['flyball-reason']).toBe(reason);
+      expect((await tunnel(authority ?? '')).head).toContain(`flyball-reason: ${reason}`);
+    }
+    expect(seen).toEqual([]);
+    expect((await ask('http://tools.test/v1/top')).body).toBe(RESULT);
+  });
+
+  it('is denied for an agent that the sidecar does not govern', async () => {
+    const { ask } = await startProxy(policyOf([OPEN]), { workload: { agents: new Set(['agent']) } });
+    for (const login of [`Basic ${btoa('other:')}`, 'Bearer abc'])
+      expect((await ask('http://a.test/', { headers: { 'proxy-authorization': login } })).status).toBe(401);
+  });
+
+  it('names at most 100 of 300 hosts in its metrics', async () => {
+    const { ask, metrics } = await startProxy(policyOf([OPEN]));
+    for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
+    const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
+    expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
+  });
+
+  it('warns of at most 100 of 150 hosts that seem to serve models', async () => {
+    const warned: string[] = [];
+    const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
+    const { ask } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'), { log });
+    for (let host = 0; host < 150; host++) await ask(`http://h${host}.test/messages`, post({}));
+    expect(warned.filter((message) => message.includes('if it serves models'))).toHaveLength(100);
+  });
+});
+
+describe('the forward proxy', () => {
+  it('is off by default', async () => {
+    const { ask, tunnel, seen } = await startProxy(policyOf([OPEN]), { settings: { forwardProxy: false } });
+    expect((await ask('http://a.test/')).status).toBe(400);
+    expect((await tunnel('a.test:443')).head).toMatch(/^HTTP\/1.1 426/);
+    expect(seen).toEqual([]);
+  });
+
+  it('does not start as its own next hop', async () => {
+    const { sidecar, close } = await startGoverned({ policies: policyOf([OPEN]) });
+    await close();
+    vi.stubEnv('https_proxy', `localhost:${sidecar.port}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const settings = { forwardProxy: true, port: sidecar.port };
+    await expect(startGoverned({ policies: policyOf([OPEN]), settings })).rejects.toThrow(
+      /names this sidecar|EADDRINUSE/,
+    );
+  });
+});

@@ -1,0 +1,179 @@
+// CONNECT, and what clients send through it.
+
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { describe, expect, it } from 'vitest';
+import { startAgent } from '../../a2a/agent.ts';
+import { begin, connect } from '../../a2a/world.ts';
+import { policyOf } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { type ProxyWorld, RESULT, send, startProxy } from './world.ts';
+
+const SLOT =
+  '{name: slot, unit: Concurrency, per: [upstream], max: 1, onLimit: {action: Hold, maxWait: 60s}}';
+const CALLS = '{name: calls, unit: Requests, budget: {limit: 100, period: Total}}';
+
+function remaining({ sidecar }: ProxyWorld, name: string): number {
+  const all = sidecar.limits({
+    agent: undefined,
+    verifiedUser: undefined,
+    user: undefined,
+    session: undefined,
+  });
+  return Number(all.limits.find(({ limit }) => limit === name)?.remaining);
+}
+
+const untilClosed = ({ sidecar, tunnels }: ProxyWorld) =>
+  until(
+    () => sidecar.openCalls + tunnels.size,
+    (open) => open === 0,
+  );
+
+describe('a tunnel', () => {
+  it('passes 8 MiB unchanged in both directions, and bytes that were sent before its answer', async () => {
+    const world = await startProxy(policyOf([CALLS]));
+    const { socket, head } = await world.tunnel('a.test:443');
+    expect(head).toMatch(/^HTTP\/1.1 200 .*flyball-decision: .*ratelimit: .*r=99/s);
+    const sent = randomBytes(8 * 2 ** 20);
+    const received: Buffer[] = [];
+    socket.on('data', (bytes: Buffer) => received.push(bytes)).write(sent);
+    await until(
+      () => socket.bytesRead,
+      (bytes) => bytes === head.length + sent.length,
+    );
+    expect(Buffer.concat(received).equals(sent)).toBe(true);
+
+    socket.destroy();
+    const hasty = await world.tunnel('a.test:443', '\r\nearly');
+    await until(
+      () => [...world.tunnels].map(({ bytesWritten }) => bytesWritten),
+      (all) => all.includes('HTTP/1.1 200 OK\r\n\r\nearly\r\n'.length),
+    );
+    hasty.socket.destroy();
+    await untilClosed(world);
+  });
+
+  it('keeps the slot of its host until the host closes it, while others are held', async () => {
+    const world = await startProxy(policyOf([SLOT]));
+    const first = await world.tunnel('a.test:443');
+    const second = world.tunnel('a.test:8443');
+    await until(world.metrics, (text) => text.includes('\nflyball_held_calls 1\n'));
+    expect((await world.tunnel('b.test:443')).head).toContain(' 200 ');
+    [...world.tunnels][0]?.end();
+    await once(first.socket, 'close');
+    expect((await second).head).toContain(' 200 ');
+  });
+
+  it('carries the answer to a client that has closed its writing side', async () => {
+    const world = await startProxy(policyOf([SLOT]));
+    const { socket } = await world.tunnel('a.test:443');
+    const sent = 'x'.repeat(1_000_000);
+    socket.allowHalfOpen = true;
+    expect((await text(socket.end(sent))).length).toBe(sent.length);
+    await untilClosed(world);
+  });
+
+  it('is charged its time while it is open, and no new one opens once that is used up', async () => {
+    const world = await startProxy(
+      policyOf(['{name: time, unit: ComputeSeconds, budget: {limit: 1, period: Total}}']),
+    );
+    await world.tunnel('a.test:443');
+    await until(
+      () => remaining(world, 'time'),
+      (left) => left <= 0,
+    );
+    expect((await world.tunnel('a.test:443')).head).toMatch(/^HTTP\/1.1 429 /);
+  });
+
+  it('opens only to the hosts that a policy allows', async () => {
+    const zero = (name: string, match: string) =>
+      `{name: ${name}, unit: Concurrency, max: 0, match: ${match}}`;
+    const { tunnel, ask, seen } = await startProxy(
+      policyOf([
+        zero('denied', '{upstreams: ["*.bad.test"]}'),
+        zero('unlisted', `{kinds: [HTTP, Tool], when: '!call.upstream.endsWith(".test")'}`),
+      ]),
+    );
+    for (const host of ['x.bad.test', 'a.invalid']) {
+      expect((await tunnel(`${host}:443`)).head).toMatch(/^HTTP\/1.1 403 .*LIMIT_IS_ZERO/s);
+      expect((await ask(`http://${host}/`)).status).toBe(403);
+    }
+    await tunnel('good.test:443');
+    expect(seen.map(({ line }) => line)).toEqual(['CONNECT good.test:443']);
+  });
+
+  it('does not open for a request that names two users', async () => {
+    const { tunnel } = await startProxy(policyOf([CALLS]));
+    const { head } = await tunnel('a.test:443', 'flyball-user: ann\r\nflyball-user: bob\r\n');
+    expect(head).toContain('flyball-reason: IDENTITY_INVALID');
+  });
+
+  it('counts for the agent that has called over A2A, if its request has the baggage', async () => {
+    const agent = await startAgent({});
+    const one =
+      '{name: one, match: {upstreams: [a.test]}, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}';
+    const upstreams = new Map([['helper', new URL(agent.url)]]);
+    const { tunnel, url } = await startProxy(policyOf([one]), { settings: { upstreams } });
+    const login = (name: string) => `proxy-authorization: Basic ${btoa(`${name}:`)}\r\n`;
+    await begin(await connect(`${url}/@planner/upstream/helper`));
+    const baggage = `baggage: ${agent.jobs[0]?.headers.baggage}\r\n`;
+    expect((await tunnel('a.test:443', login('helper') + baggage)).head).toContain(' 200 ');
+    expect((await tunnel('a.test:443', login('planner'))).head).toContain(' 429 ');
+  });
+
+  it('is cut by a stop', async () => {
+    const world = await startProxy(policyOf([CALLS]));
+    const { socket } = await world.tunnel('a.test:443');
+    world.change(policyOf([CALLS], '  stops: [{allCalls: true, reason: it loops}]\n'));
+    await once(socket, 'close');
+    await untilClosed(world);
+    expect((await world.tunnel('a.test:443')).head).toContain('flyball-reason: STOPPED');
+  });
+
+  it('is closed when it has been idle, and at shutdown', async () => {
+    const idle = await startProxy(policyOf([CALLS]), { settings: { streamTimeout: 1 } });
+    await once((await idle.tunnel('a.test:443')).socket, 'close');
+    const world = await startProxy(policyOf([CALLS]));
+    await world.tunnel('a.test:443');
+    await world.sidecar.close();
+    await untilClosed(world);
+  });
+
+  it('gets 502 and costs nothing if it cannot be connected', async () => {
+    const world = await startProxy(policyOf([CALLS]));
+    expect((await world.tunnel('refused.test:443')).head).toMatch(/^HTTP\/1.1 502 .*UPSTREAM_UNREACHABLE/s);
+    expect(remaining(world, 'calls')).toBe(100);
+  });
+
+  it.each([80, 8080])('to port %i has its plain HTTP metered request by request', async (port) => {
+    const world = await startProxy(policyOf([CALLS, SLOT], '  restrictedTools: [delete]\n'));
+    const { socket } = await world.tunnel(`a.test:${port}`);
+    const get = (path: string, end: string) =>
+      send(socket, `GET ${path} HTTP/1.1\r\nhost: localhost\r\n\r\n`, end);
+    await get('/v1/top', RESULT);
+    expect(await get('/delete', '\r\n\r\n')).toMatch(/^HTTP\/1.1 403 /);
+    await get('/read', RESULT);
+    expect(world.seen.at(-1)?.line).toBe(`GET ${new URL(`http://a.test:${port}/read`)}`);
+    await untilClosed(world);
+    expect(remaining(world, 'calls')).toBe(98);
+  });
+
+  it('carries a WebSocket to a plain host, whose path the rules on tools see', async () => {
+    const world = await startProxy(policyOf([CALLS], '  restrictedTools: [shell]\n'));
+    const open = async (path: string) => {
+      const fields = 'connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: abc\r\n';
+      return send(
+        (await world.tunnel('a.test:80')).socket,
+        `GET ${path} HTTP/1.1\r\n${fields}\r\n`,
+        '\r\n\r\n',
+      );
+    };
+    // The host echoes what it gets.
+    expect(await open('/feed?a')).toBe(
+      'GET /feed?a HTTP/1.1\r\nhost: a.test\r\nconnection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-key: abc\r\n\r\n',
+    );
+    expect(await open('/shell')).toMatch(/^HTTP\/1.1 403 /);
+    for (const path of ['/%2573hell', '/shell/%zz']) expect(await open(path)).toMatch(/^HTTP\/1.1 400 /);
+  });
+});

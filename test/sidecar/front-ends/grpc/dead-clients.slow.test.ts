@@ -1,0 +1,107 @@
+// What a client that dies or stops holds, seen from outside: the gauge of the metrics, and real processes with real signals.
+
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Ending } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import type { LimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
+import { policyOf } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { LimitsClient } from './limits-client.ts';
+import { startRelay } from './relay.ts';
+import { startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
+
+const SLOTS = policyOf(['{name: slots, unit: Concurrency, max: 3, onLimit: {action: Deny}}']);
+
+/** Two times five seconds of keepalive, and what timers and a busy machine add. */
+const KEEPALIVE_BOUND_MS = 10_000 + 8_000;
+
+type Client = { readonly process: ChildProcess; readonly reservationId: string };
+
+async function startClient({ target }: World, ttlMs: number): Promise<Client> {
+  const child = fork(new URL('./client-process-main.ts', import.meta.url), [target, String(ttlMs)]);
+  onTestFinished(() => {
+    child.kill('SIGKILL');
+  });
+  const [reservationId] = await once(child, 'message');
+  return { process: child, reservationId: String(reservationId) };
+}
+
+/** Slots in use as the HTTP port sees it. Metrics say the same, but a scrape is repeated for a while. */
+async function inUse({ url }: World): Promise<number> {
+  const view = (await (await fetch(`${url}/v1/limits`)).json()) as LimitsView; // What the port is documented to answer.
+  const slots = view.limits.find(({ limit }) => limit === 'slots');
+  return Number(slots?.burst) - Number(slots?.remaining);
+}
+
+/** Milliseconds until no slot is in use. */
+async function untilFree(world: World): Promise<number> {
+  const startedMs = performance.now();
+  await until(
+    () => inUse(world),
+    (slots) => slots === 0,
+  );
+  return performance.now() - startedMs;
+}
+
+describe.each(TRANSPORTS)('over %s a client', (transport) => {
+  it('that is killed frees its slot at once', async () => {
+    const world = await startWorld(SLOTS, {}, transport);
+    const client = await startClient(world, 0);
+    expect(await inUse(world)).toBe(1);
+    expect(await world.metrics()).toMatch(/^flyball_concurrency_in_use\{.*limit="slots".*\} 1$/m);
+    client.process.kill('SIGKILL');
+    // Before any keepalive.
+    expect(await untilFree(world)).toBeLessThan(5_000);
+    expect(await world.client.settle({ reservationId: client.reservationId })).toMatchObject({
+      alreadySettled: true,
+      ending: Ending.CONNECTION_CLOSED,
+    });
+  });
+
+  it('that is stopped holds a slot no longer than its ttl, or than the keepalive where it has none', async () => {
+    const world = await startWorld(SLOTS, {}, transport);
+    const bound = await startClient(world, 0);
+    expect(await inUse(world)).toBe(1);
+    const timed = await startClient(world, 2_000);
+    for (const client of [timed, bound]) client.process.kill('SIGSTOP');
+    const startedMs = performance.now();
+    const slots = await until(
+      () => inUse(world),
+      (used) => used < 2,
+    );
+    // The keepalive takes longer.
+    expect(slots).toBe(1);
+    expect(await world.client.settle({ reservationId: timed.reservationId })).toMatchObject({
+      ending: Ending.EXPIRED,
+    });
+    await untilFree(world);
+    expect(performance.now() - startedMs).toBeLessThan(KEEPALIVE_BOUND_MS);
+    // The client that responded quickly is still connected.
+    await world.client.reserve({ call: TOOL });
+  });
+});
+
+describe('a client', () => {
+  it('whose packets go nowhere any more is given up by the keepalive', async () => {
+    const world = await startWorld(SLOTS);
+    const relay = await startRelay(world.target);
+    const client = new LimitsClient(relay.target);
+    onTestFinished(() => client.close());
+    await client.reserve({ call: TOOL });
+    relay.swallow();
+    expect(await untilFree(world)).toBeLessThan(KEEPALIVE_BOUND_MS);
+  });
+
+  it('that connects and says nothing is disconnected', async () => {
+    const { target } = await startWorld(SLOTS);
+    const socket = connect(Number(target.split(':')[1]), '127.0.0.1').resume();
+    onTestFinished(() => {
+      socket.destroy();
+    });
+    const startedMs = performance.now();
+    await once(socket, 'close');
+    expect(performance.now() - startedMs).toBeLessThan(KEEPALIVE_BOUND_MS);
+  });
+});

@@ -1,0 +1,69 @@
+import { once } from 'node:events';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { listenOnUnixSocket } from '../../../../sidecar/front-ends/grpc/unix-socket.ts';
+import { createFolder } from '../../../folder.ts';
+
+function pathOf(name: string): string {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  return folder.pathOf(name);
+}
+
+async function listen(path: string): Promise<ReturnType<typeof createServer>> {
+  const server = createServer();
+  onTestFinished(() => {
+    server.close();
+  });
+  await listenOnUnixSocket(server, path);
+  return server;
+}
+
+describe('a Unix socket', () => {
+  it('may be opened by its owner alone, and goes with its server', async () => {
+    const path = pathOf('s');
+    const before = process.umask();
+    const server = await listen(path);
+    expect((statSync(path).mode & 0o777).toString(8)).toBe('600');
+    expect(process.umask()).toBe(before);
+    server.close();
+    await once(server, 'close');
+    expect(existsSync(path)).toBe(false);
+  });
+
+  it('of a process that is gone is replaced', async () => {
+    const path = pathOf('s');
+    // What a killed process leaves behind: a file without a listener.
+    const script = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
+    const { spawn } = await import('node:child_process');
+    await once(spawn(process.execPath, ['-e', script]), 'exit');
+    expect(existsSync(path)).toBe(true);
+    expect((await listen(path)).listening).toBe(true);
+  });
+
+  it.each([
+    {
+      what: 'at which somebody answers',
+      path: 'answered',
+      problem: /another process listens on .*--grpc-socket/,
+    },
+    { what: 'that is a file', path: 'file', problem: /is not a socket: choose another path/ },
+    {
+      what: 'whose path is too long',
+      path: 'p'.repeat(110),
+      problem: /bytes, and the system takes 103: .*--grpc-socket/,
+    },
+    {
+      what: 'in a folder that is not there',
+      path: 'no/s',
+      problem: /cannot listen on .* \((ENOENT|EACCES)\)/,
+    },
+  ])('$what is left alone, and the problem says what to do', async ({ path: name, problem }) => {
+    const path = pathOf(name);
+    if (name === 'answered') await listen(path);
+    if (name === 'file') writeFileSync(path, 'precious');
+    await expect(listenOnUnixSocket(createServer(), path)).rejects.toThrow(problem);
+    if (name === 'file' || name === 'answered') expect(existsSync(path)).toBe(true);
+  });
+});

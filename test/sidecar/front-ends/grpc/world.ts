@@ -1,0 +1,70 @@
+// A sidecar that serves the gRPC API, and clients of it. What a test starts here ends with the test.
+
+import { onTestFinished } from 'vitest';
+import { CallKind } from '../../../../proto/gen/flyball/v1/call_pb.ts';
+import { createFolder } from '../../../folder.ts';
+import { type Governed, type GovernedOptions, startGoverned } from '../../governed.ts';
+import { LimitsClient } from './limits-client.ts';
+
+export { TOOL } from './tool.ts';
+
+export type Transport = 'tcp' | 'unix';
+export const TRANSPORTS: readonly Transport[] = ['tcp', 'unix'];
+
+export type World = Governed & {
+  /** As FLYBALL_GRPC names it. */
+  readonly target: string;
+  readonly client: LimitsClient;
+  /** A client with a connection of its own. */
+  connect(): LimitsClient;
+  /** The line that `flyball explain` reads, decision and settlement. */
+  decision(id: string): Promise<unknown>;
+  /** What `GET /v1/limits` says is left of a limit. */
+  remaining(limit: string): number | string | undefined;
+};
+
+/** A model call with known tokens: 100 in, at most 50 out. */
+export const CHAT = {
+  kind: CallKind.LLM,
+  model: 'gpt-5-mini',
+  inputTokens: 100n,
+  maxOutputTokens: 50n,
+} as const;
+
+/** Starts one with these policies. */
+export async function startWorld(
+  policies: GovernedOptions['policies'],
+  options: Partial<GovernedOptions> = {},
+  transport: Transport = 'tcp',
+): Promise<World> {
+  const folder = createFolder({});
+  const listen = transport === 'tcp' ? { grpcPort: 0 } : { grpcSocket: folder.pathOf('flyball.sock') };
+  const governed = await startGoverned({
+    policies,
+    ...options,
+    settings: { ...listen, ...options.settings },
+  });
+  const clients: LimitsClient[] = [];
+  const target = governed.sidecar.grpcTarget ?? '';
+  const connect = (): LimitsClient => {
+    const client = new LimitsClient(target);
+    clients.push(client);
+    return client;
+  };
+  onTestFinished(async () => {
+    for (const client of clients) client.close();
+    await governed.close();
+    folder.remove();
+  });
+  return {
+    ...governed,
+    target,
+    client: connect(),
+    connect,
+    decision: async (id) => (await fetch(`${governed.url}/v1/decisions/${id}`)).json(),
+    remaining: (name) =>
+      governed.sidecar
+        .limits({ agent: undefined, verifiedUser: undefined, user: undefined, session: undefined })
+        .limits.find(({ limit }) => limit === name)?.remaining,
+  };
+}

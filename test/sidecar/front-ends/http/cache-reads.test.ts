@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { policyOf, startGoverned } from '../../governed.ts';
+import { askChat, chatBody } from './chat.ts';
+
+const messages = [{ role: 'user', content: 'Go on. '.repeat(480) }];
+
+/** Of six calls in turn that each read 900 of some 1,000 input tokens from a cache, how many pass under 3,000 an hour. */
+async function passedOf(unit: string, cacheReads: string): Promise<number> {
+  const limit = `{name: tokens, unit: ${unit}, rates: [{limit: 3k, window: 1h}], cacheReads: ${cacheReads}, onLimit: {action: Deny}}`;
+  const governed = await startGoverned({
+    policies: policyOf([limit]),
+    provider: { behaviour: { cacheReadTokens: 900, outputTokens: 20 } },
+  });
+  try {
+    const statuses: number[] = [];
+    for (let call = 0; call < 6; call++)
+      statuses.push((await askChat(governed, chatBody({ messages }))).status);
+    return statuses.filter((status) => status === 200).length;
+  } finally {
+    await governed.close();
+  }
+}
+
+it.each([
+  'InputTokens',
+  'TotalTokens',
+])('what caches gave is in %s exactly where a limit counts it', async (unit) => {
+  expect([await passedOf(unit, 'Ignore'), await passedOf(unit, 'Count')]).toEqual([6, 3]);
+});

@@ -1,0 +1,44 @@
+// What the sidecar records and sends of model calls whose answers it reads for tool calls.
+
+import { request } from 'node:http';
+import { expect, it } from 'vitest';
+import { SILENT } from '../../../silent-log.ts';
+import { noDeletes, PLAIN, post, STREAMED, start, startScripted } from '../../steps/model-tools/forms.ts';
+import { until } from '../../until.ts';
+
+it('an answer that cannot be read is a failure of its own call, and no second decision', async () => {
+  const governed = await startScripted();
+  const [response] = await Promise.all([
+    post(governed, PLAIN.anthropic),
+    governed.answer('{"x":NaN,"content":[{"type":"tool_use","name":"delete_file"}]}'),
+  ]);
+  expect(response.status).toBe(502);
+  await until(
+    () => governed.sidecar.openCalls,
+    (open) => open === 0,
+  );
+  expect(governed.sidecar.decision(response.headers.get('flyball-decision') ?? '')).toMatchObject({
+    settle: { status: 502, reason: 'UPSTREAM_BROKEN' },
+  });
+  expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1, refused: 0 }]);
+});
+
+it('a stream that is also asked for its usage names one encoding', async () => {
+  const limit = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 1m}]}';
+  const governed = await startScripted(noDeletes([limit]));
+  const { path, body } = STREAMED.chat;
+  const asked = request(governed.url + path, { method: 'POST' }).on('error', () => undefined);
+  asked.end(JSON.stringify(body));
+  const { headers } = await governed.upstream.next();
+  asked.destroy();
+  expect(headers.filter(([name]) => name === 'accept-encoding')).toEqual([['accept-encoding', 'identity']]);
+});
+
+it('a model server under a name of its own is said once to be out of reach of rules on tools', async () => {
+  const warned: unknown[] = [];
+  const log = { ...SILENT, warn: (...line: unknown[]) => void warned.push(line) };
+  const governed = await start({ log, upstreams: { local: '' } });
+  const form = { ...PLAIN.chat, path: '/upstream/local/v1/chat/completions' };
+  for (const _ of [1, 2]) await (await post(governed, form)).text();
+  expect(warned).toEqual([[expect.stringContaining('name it openai'), { upstream: 'local' }]]);
+});

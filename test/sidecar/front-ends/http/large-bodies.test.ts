@@ -1,0 +1,80 @@
+// Bodies that are read and sent in slices.
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readParsedBody } from '../../../../sidecar/front-ends/http/parsed-body.ts';
+import { readToolBody } from '../../../../sidecar/front-ends/http/tool-servers.ts';
+import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
+import { IncomingBody } from '../../../../sidecar/transport/http1/incoming-body.ts';
+import type { Messages } from '../../../../sidecar/transport/http1/request-handler.ts';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { createRawClients, requestOf } from './raw-client.ts';
+import { createScriptedUpstream, everyUpstream, type ScriptedUpstream } from './scripted-upstream.ts';
+
+const TOKENS = policyOf(['{name: t, unit: TotalTokens, rates: [{limit: 1G, window: 1h}]}']);
+const CHAT = 'POST /openai/v1/chat/completions';
+const MIB = 2 ** 20;
+const READING = { endpoint: chat, maxBytes: 32 * MIB, readsTurn: true, mayBeDuplex: false };
+
+let upstream: ScriptedUpstream;
+let governed: Governed;
+
+beforeEach(async () => {
+  upstream = await createScriptedUpstream();
+  governed = await startGoverned({
+    policies: TOKENS,
+    settings: { upstreams: everyUpstream(upstream), grace: 0 },
+  });
+});
+
+afterEach(async () => {
+  await governed.close();
+  await upstream.close();
+});
+
+const connect = createRawClients();
+
+/** No two places of its text are alike. */
+function chatOf(fields: string, words: number): string {
+  const content = Array.from({ length: words }, (_, at) => `\\"${at}\\"`).join('é');
+  return `{"model":"gpt-5-mini","messages":[{"role":"user","content":"${content}"}]${fields}}`;
+}
+
+it('a body of many slices arrives as it was sent, with the question for usage at its end', async () => {
+  await connect(governed.sidecar.port).send(requestOf(CHAT, chatOf(',"stream":true', 200_000)));
+  const asking = chatOf(',"stream":true,"stream_options":{"include_usage":true}', 200_000);
+  expect((await (await upstream.next()).body).equals(Buffer.from(asking))).toBe(true);
+});
+
+it.each([
+  ['a model call', (messages: Messages, done: () => void) => readParsedBody(messages, READING, done)],
+  ['a tool call', (messages: Messages, done: () => void) => readToolBody(messages, READING, done)],
+])('the large body of %s that has come whole leaves turns to others', async (_, read) => {
+  const bytes = Buffer.from(chatOf('', 1_000_000));
+  const body = incoming(bytes.length);
+  body.push(bytes, true);
+  let isDone = false;
+  // The cast holds: nothing else of a request is read.
+  read({ request: { fields: [] } as unknown, body, connection: { id: 1, isOpen: true } } as Messages, () => {
+    isDone = true;
+  });
+  await nextTurn();
+  expect(isDone).toBe(false);
+  await until(() => isDone, Boolean);
+});
+
+it('the buffers of large bodies are freed before they start a full collection', async () => {
+  let mostBytes = 0;
+  const before = process.memoryUsage().arrayBuffers;
+  for (let count = 0; count < 48; count += 1) {
+    incoming(MIB).push(Buffer.allocUnsafeSlow(MIB), true);
+    await nextTurn();
+    mostBytes = Math.max(mostBytes, process.memoryUsage().arrayBuffers - before);
+  }
+  expect(mostBytes).toBeLessThan(24 * MIB);
+});
+
+function incoming(framing: number): IncomingBody {
+  return new IncomingBody({ framing, expectation: undefined }, { askForBody() {}, adjustFlow() {} });
+}

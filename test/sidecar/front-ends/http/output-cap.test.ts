@@ -1,0 +1,178 @@
+// Near the end of a strict limit: the cap of a call is lowered in its body, and the provider's books show that it holds.
+
+import { afterEach, describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
+import { readMetric, readRecord, readUsed, untilClear } from './books.ts';
+import { askChat, chatBody } from './chat.ts';
+
+const OUTPUT = '{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}';
+
+let governed: Governed;
+afterEach(() => governed.close());
+
+/** A provider that writes as much as it may. */
+async function start(
+  limit = OUTPUT,
+  outputTokens = 5_000,
+  rest: Partial<GovernedOptions> = {},
+): Promise<void> {
+  governed = await startGoverned({
+    policies: policyOf([limit]),
+    provider: { behaviour: { outputTokens } },
+    ...rest,
+  });
+}
+
+async function post(path: string, body: unknown): Promise<Response> {
+  const headers = { 'content-type': 'application/json', authorization: 'Bearer key', 'x-api-key': 'key' };
+  return fetch(governed.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+}
+
+const messages = [{ role: 'user', content: 'hello' }];
+
+describe('a call whose cap does not fit', () => {
+  it.each([
+    ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages, max_completion_tokens: 4_000 }],
+    ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages }],
+    ['/openai/v1/chat/completions', { model: 'llama', messages, max_tokens: 4_000 }],
+    [
+      '/openai/v1/chat/completions',
+      { model: 'gpt-5-mini', messages, max_tokens: 3_000, max_completion_tokens: 4_000 },
+    ],
+    ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages, stream: true }],
+    ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello', max_output_tokens: 4_000 }],
+    ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello' }],
+    ['/anthropic/v1/messages', { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 }],
+  ])('goes out with what is free: %s %j', async (path, body) => {
+    await start();
+    const answer = await post(path, body);
+    await answer.text();
+    expect([answer.status, answer.headers.get('flyball-output-cap')]).toEqual([200, '1000']);
+    await untilClear(governed);
+    expect(governed.provider.meter.total().outputTokens).toBe(1_000);
+    expect(await readUsed(governed)).toEqual({ output: 1_000 });
+  });
+
+  it('gives each of its answers a part of it', async () => {
+    await start();
+    const answer = await askChat(governed, chatBody({ n: 3, max_completion_tokens: 4_000 }));
+    expect(answer.headers.get('flyball-output-cap')).toBe('333');
+    expect(governed.provider.meter.total().outputTokens).toBe(999);
+  });
+
+  it('is counted, logged and explained as cut when its answer ends there', async () => {
+    await start();
+    const entry = await readRecord(
+      governed,
+      await askChat(governed, chatBody({ max_completion_tokens: 4_000 })),
+    );
+    expect(entry).toMatchObject({ decision: { outputCap: 1_000 }, settle: { cut: true } });
+    expect(await readMetric(governed, 'flyball_cut_answers_total')).toBe(1);
+    expect(describeDecision(entry)).toMatch(/at most 1000 output tokens .*cut at that cap/s);
+  });
+
+  it('is not cut when its answer is shorter, and leaves the rest to the next one', async () => {
+    await start(OUTPUT, 24);
+    for (const cap of ['1000', '976', '952']) {
+      const answer = await askChat(governed, chatBody({ max_completion_tokens: 4_000 }));
+      expect(answer.headers.get('flyball-output-cap')).toBe(cap);
+      expect((await readRecord(governed, answer)).settle).toMatchObject({ cut: false, outputTokens: 24 });
+    }
+    expect(await readMetric(governed, 'flyball_cut_answers_total')).toBe(0);
+  });
+
+  it('is decided by the strict limit with the least room', async () => {
+    const tokens = '{name: total, unit: TotalTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
+    governed = await startGoverned({
+      policies: policyOf([OUTPUT, tokens]),
+      provider: { behaviour: { outputTokens: 5_000 } },
+    });
+    await askChat(governed, chatBody({ max_completion_tokens: 4_000 }));
+    await untilClear(governed);
+    const { inputTokens, outputTokens } = governed.provider.meter.total();
+    expect(outputTokens).toBeGreaterThan(400);
+    expect(inputTokens + outputTokens).toBeLessThanOrEqual(900);
+  });
+
+  it('is too large only where the least that such calls need does not fit', async () => {
+    await start(OUTPUT.replace('1000', '300'));
+    expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
+    expect((await askChat(governed, chatBody({ max_completion_tokens: 300 }))).status).toBe(200);
+  });
+
+  it('keeps more than it may think', async () => {
+    await start();
+    const thinking = (budget_tokens: number) => ({ type: 'enabled', budget_tokens });
+    const body = { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 };
+    const large = await post('/anthropic/v1/messages', { ...body, thinking: thinking(1_024) });
+    expect(large.status).toBe(413);
+    await large.text();
+    const small = await post('/anthropic/v1/messages', { ...body, thinking: thinking(900) });
+    expect([small.status, small.headers.get('flyball-output-cap')]).toEqual([200, '1000']);
+    await small.text();
+  });
+});
+
+describe('a call without a cap to a model whose maximum is not known', () => {
+  it('is given one, since nothing else bounds it, and a larger one after answers that ended there', async () => {
+    await start(OUTPUT.replace('1000', '100k'));
+    const ask = async (): Promise<number> => {
+      const answer = await askChat(governed, chatBody({ model: 'llama', max_completion_tokens: undefined }));
+      await readRecord(governed, answer);
+      return Number(answer.headers.get('flyball-output-cap'));
+    };
+    expect(await ask()).toBe(4_096);
+    expect(await ask()).toBeGreaterThan(5_000);
+  });
+});
+
+describe('with --strict-caps keep', () => {
+  it('a cap that does not fit denies the call, and tools of the provider do not', async () => {
+    await start(OUTPUT, 24, { settings: { strictCaps: 'keep' } });
+    expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
+    const tools = [{ type: 'web_search' }];
+    const answer = await post('/openai/v1/responses', {
+      model: 'gpt-5-mini',
+      input: 'hello',
+      max_output_tokens: 100,
+      tools,
+    });
+    await answer.text();
+    expect(answer.status).toBe(200);
+  });
+});
+
+describe('a call under a strict limit', () => {
+  it('goes out byte for byte while its cap fits', async () => {
+    await start(OUTPUT, 24);
+    const answer = await askChat(governed, chatBody({ max_completion_tokens: 40 }));
+    expect(answer.headers.get('flyball-output-cap')).toBeNull();
+    expect((await readRecord(governed, answer)).decision.outputCap).toBe(0);
+  });
+
+  it('is denied with the fix where the provider runs tools within it', async () => {
+    await start();
+    const search = [{ type: 'web_search_20250305', name: 'web_search' }];
+    for (const [path, body] of [
+      ['/anthropic/v1/messages', { model: 'claude-haiku-4-5', messages, max_tokens: 100, tools: search }],
+      ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello', tools: [{ type: 'web_search' }] }],
+      ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages, web_search_options: {} }],
+    ] as const) {
+      const answer = await post(path, body);
+      expect([answer.status, answer.headers.get('flyball-reason')]).toEqual([403, 'COST_NOT_BOUNDED']);
+      expect(await answer.text()).toContain('reserve: Learned');
+    }
+  });
+
+  it('passes with such tools under a learned limit', async () => {
+    await start(OUTPUT.replace('Strict', 'Learned'), 24);
+    const answer = await post('/openai/v1/responses', {
+      model: 'gpt-5-mini',
+      input: 'hello',
+      tools: [{ type: 'web_search' }],
+    });
+    await answer.text();
+    expect(answer.status).toBe(200);
+  });
+});

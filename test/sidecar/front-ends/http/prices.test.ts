@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import type { UnpricedModels } from '../../../../sidecar/protocol/meter/prices.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { policyOf, startGoverned } from '../../governed.ts';
+import { askChat, chatBody } from './chat.ts';
+
+const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1h}]}']);
+
+/** Micro-dollars of one call to an upstream on this machine, where these hosts keep calls in one region. */
+async function spendWith(regionalHosts: RegExp): Promise<number> {
+  const providers = PROVIDERS.map((provider) => ({ ...provider, regionalHosts }));
+  const governed = await startGoverned({ policies: POLICIES, providers });
+  try {
+    await askChat(governed, chatBody({ model: 'gpt-5.4' }));
+    return governed.sidecar.usage()[0]?.spendMicros ?? 0;
+  } finally {
+    await governed.close();
+  }
+}
+
+it('a call to a host that keeps it in one region costs the surcharge of its model', async () => {
+  const [regional, global] = [await spendWith(/^127\.0\.0\.1$/), await spendWith(/^eu\./)];
+  expect(global).toBeGreaterThan(0);
+  expect(Math.abs(regional - 1.1 * global)).toBeLessThan(2);
+});
+
+it.each([
+  ['api.openai.com', false],
+  ['eu.api.openai.com', true],
+  ['eu.api.openai.com.example', false],
+])('of OpenAI %s is such a host: %s', (host, isRegional) => {
+  expect(PROVIDERS.find(({ name }) => name === 'openai')?.regionalHosts?.test(host)).toBe(isRegional);
+});
+
+it.each<[string, UnpricedModels, number]>([
+  ['gpt-99-sol', 'newest', 200],
+  ['gpt-99-sol', 'deny', 403],
+  ['llama4', 'family', 403],
+])('under a limit in dollars %s gets, with unpriced models set to %s, status %d', async (model, unpricedModels, status) => {
+  const policies = policyOf(['{name: dollars, unit: USD, rates: [{limit: "10.00", window: 1h}]}']);
+  const governed = await startGoverned({ policies, settings: { unpricedModels } });
+  try {
+    const outcome = await askChat(governed, chatBody({ model }));
+    expect(outcome.status).toBe(status);
+    if (status === 403) expect(outcome.text).toMatch(new RegExp(`the model .*${model}.*--prices`));
+  } finally {
+    await governed.close();
+  }
+});

@@ -1,0 +1,345 @@
+// OpenAI's responses and embeddings with the official SDK through a real sidecar. The judge is the provider's own meter.
+
+import OpenAI from 'openai';
+import type { APIPromise } from 'openai/api-promise';
+import type {
+  Response as OpenAIResponse,
+  ResponseCreateParamsNonStreaming,
+  ResponseStreamEvent,
+} from 'openai/resources/responses/responses';
+import type { Stream } from 'openai/streaming';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';
+
+// Windows so long that nothing comes back while a test runs.
+const LIMITS = [
+  '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}',
+  '{name: input, unit: InputTokens, rates: [{limit: 100k, window: 744h}]}',
+  '{name: output, unit: OutputTokens, rates: [{limit: 100k, window: 744h}]}',
+  '{name: dollars, unit: USD, rates: [{limit: "0.10", window: 744h}]}',
+  '{name: slots, unit: Concurrency, max: 2}',
+];
+
+let governed: Governed;
+afterEach(async () => governed.close());
+
+async function start(limits: readonly string[] = LIMITS): Promise<OpenAI> {
+  governed = await startGoverned({
+    policies: policyOf(limits),
+    upstreams: { elsewhere: '' },
+    settings: { grace: 0 },
+  });
+  return clientOf('openai/v1');
+}
+
+/** The SDK as it comes, but for one try: a denial shows at once. */
+function clientOf(path: string): OpenAI {
+  return new OpenAI({ apiKey: 'key', baseURL: `${governed.url}/${path}`, maxRetries: 0 });
+}
+
+const QUESTION = 'Tell me about governors of steam engines, in a few plain words. '.repeat(8);
+
+/** A response with a known cost. */
+function asked(fields: Partial<ResponseCreateParamsNonStreaming> = {}): ResponseCreateParamsNonStreaming {
+  return { model: 'gpt-5-mini', input: QUESTION, max_output_tokens: 40, ...fields };
+}
+
+/** What the provider billed, as the limits count it. */
+function billed(): Readonly<Record<string, number>> {
+  const { inputTokens, cacheWriteTokens, outputTokens, costMicros } = governed.provider.meter.total();
+  return { input: inputTokens + cacheWriteTokens, output: outputTokens, dollars: costMicros };
+}
+
+/** The decision log's entry of the call that an answer of the SDK belongs to. */
+async function recordOf(response: Response): Promise<LogEntry> {
+  return readEntry(governed, response.headers.get('flyball-decision') ?? '');
+}
+
+const provider = (settings: Readonly<Record<string, string>>): { headers: Record<string, string> } => ({
+  headers: Object.fromEntries(Object.entries(settings).map(([name, value]) => [`x-provider-${name}`, value])),
+});
+
+describe('a response', () => {
+  it.each([
+    ['plain', false, {}, 'completed'],
+    ['streamed', true, {}, 'completed'],
+    ['compressed', false, { encoding: 'gzip' }, 'completed'],
+    ['streamed and compressed', true, { encoding: 'br' }, 'completed'],
+    ['partly from the cache', false, { 'cache-read-tokens': '60', 'cache-write-tokens': '20' }, 'completed'],
+    ['cut by its cap', false, { 'output-tokens': '900' }, 'incomplete'],
+    ['streamed and cut by its cap', true, { 'output-tokens': '900' }, 'incomplete'],
+  ])('is charged what the provider reports: %s', async (_name, stream, settings, status) => {
+    const client = await start();
+    const options = provider(settings);
+    const { last, response } = stream
+      ? await readStream(client.responses.create({ ...asked(), stream: true }, options))
+      : await readPlain(client.responses.create(asked(), options));
+    expect(last?.status).toBe(status);
+    await untilClear(governed);
+    expect(billed().output).toBeGreaterThan(0);
+    expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0, ...billed() });
+    const { decision, settle } = await recordOf(response);
+    expect(decision).toMatchObject({ kind: 'LLM', model: 'gpt-5-mini' });
+    expect(settle).toMatchObject({ outcome: 'ok', estimated: false });
+  });
+
+  it('reaches the provider as the bytes that were sent', async () => {
+    const bodies: string[] = [];
+    governed = await startGoverned({
+      policies: policyOf(LIMITS),
+      provider: {
+        behaviour: ({ body }) => {
+          bodies.push(body.toString());
+          return {};
+        },
+      },
+    });
+    const body =
+      '{ "input":\t[{"content":"h\\u0069","role":"user"}] ,"stream":true, "model":"gpt-5-mini","metadata":{} }\n';
+    const response = await fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body });
+    expect(await response.text()).toContain('event: response.completed');
+    expect(bodies).toEqual([body]);
+  });
+
+  it('whose history the provider keeps is estimated by what that history cost', async () => {
+    const client = await start([LIMITS[1] ?? '']);
+    let previous: string | undefined;
+    const shares: number[] = [];
+    for (let turn = 0; turn < 12; turn += 1) {
+      const history = previous === undefined ? {} : { previous_response_id: previous };
+      const { data, response } = await client.responses.create(asked(history)).withResponse();
+      previous = data.id;
+      const { decision } = await recordOf(response);
+      shares.push((decision.limits[0]?.requested ?? 0) / (data.usage?.input_tokens ?? 0));
+    }
+    // In the end the body is a tenth of what the model reads.
+    for (const share of shares.slice(2)) expect(share).toBeGreaterThan(0.9);
+    for (const share of shares.slice(2)) expect(share).toBeLessThan(1.2);
+    const errors = (text: string): Promise<number> =>
+      readMetric(governed, 'flyball_estimate_error_ratio', { direction: 'input', text });
+    expect(await errors('unseen')).toBeGreaterThan(0);
+  });
+
+  it('that does not fit is denied in the format of its API, streamed or not', async () => {
+    const client = await start(['{name: requests, unit: Requests, rates: [{limit: 1, window: 744h}]}']);
+    await client.responses.create(asked());
+    for (const call of [
+      () => client.responses.create(asked()),
+      () => client.responses.create({ ...asked(), stream: true }),
+      () => client.responses.create(asked({ background: true })),
+      () => client.embeddings.create({ model: 'text-embedding-3-small', input: 'a' }),
+    ]) {
+      const error: unknown = await call().catch((refused: unknown) => refused);
+      expect(error).toBeInstanceOf(OpenAI.RateLimitError);
+      expect(error).toMatchObject({
+        status: 429,
+        code: 'insufficient_quota',
+        error: { flyball: { class: 'DEFERRED', reason: 'REQUEST_RATE_EXCEEDED', executed: false } },
+      });
+    }
+    expect(governed.provider.meter.total().calls).toBe(1);
+  });
+});
+
+/** The answer, and what the SDK made of it. */
+async function readPlain(call: APIPromise<OpenAIResponse>) {
+  const { data, response } = await call.withResponse();
+  return { last: data, response };
+}
+
+/** The response in the last event of a stream. */
+async function readStream(call: APIPromise<Stream<ResponseStreamEvent>>) {
+  const { data, response } = await call.withResponse();
+  let last: OpenAIResponse | undefined;
+  for await (const event of data) if ('response' in event) last = event.response;
+  return { last, response };
+}
+
+describe('a response in the background', () => {
+  it('stays charged as reserved until an answer to a poll carries its usage', async () => {
+    const client = await start();
+    const { data: queued, response } = await client.responses
+      .create(asked({ background: true }))
+      .withResponse();
+    expect([queued.status, queued.usage]).toEqual(['queued', null]);
+    const reserved = await readUsed(governed);
+    expect(reserved).toMatchObject({ requests: 1, output: 40, slots: 1 });
+    expect((await client.responses.retrieve(queued.id)).status).toBe('in_progress');
+    await untilCalls(2);
+    expect(await readUsed(governed)).toEqual({ ...reserved, requests: 2 });
+    const done = await client.responses.retrieve(queued.id);
+    expect([done.status, done.usage?.output_tokens]).toEqual(['completed', 24]);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toEqual({ requests: 3, slots: 0, ...billed() });
+    const { settle } = await recordOf(response);
+    expect(settle).toMatchObject({ outcome: 'ok', status: 200, estimated: false, outputTokens: 24 });
+    expect(settle?.durationMs).toBeGreaterThanOrEqual(0);
+  });
+
+  it('is settled once, however often its usage is reported', async () => {
+    const client = await start();
+    const { id } = await client.responses.create(
+      asked({ background: true }),
+      provider({ 'pending-polls': '0' }),
+    );
+    await Promise.all([client.responses.retrieve(id), client.responses.retrieve(id)]);
+    await client.responses.retrieve(id);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toEqual({ requests: 4, slots: 0, ...billed() });
+    expect(governed.sidecar.usage().find(({ subject }) => subject === 'gpt-5-mini')).toMatchObject({
+      admitted: 1,
+      outputTokens: 24,
+    });
+  });
+
+  it.each<[string, (id: string) => Promise<unknown>]>([
+    ['by another agent', (id) => clientOf('@other/openai/v1').responses.retrieve(id)],
+    [
+      'at another upstream',
+      (id) => fetch(`${governed.url}/upstream/elsewhere/v1/responses/${id}`).then((answer) => answer.text()),
+    ],
+    [
+      'by a path that is not its own',
+      (id) =>
+        clientOf('openai/v1')
+          .responses.inputItems.list(id)
+          .catch(() => ''),
+    ],
+  ])('is not settled when its usage is asked for %s', async (_who, ask) => {
+    const client = await start();
+    const { id } = await client.responses.create(
+      asked({ background: true }),
+      provider({ 'pending-polls': '0' }),
+    );
+    const { input, output, dollars, slots } = await readUsed(governed);
+    expect(output).toBe(40);
+    await ask(id);
+    await untilCalls(2);
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+    expect(await readUsed(governed)).toMatchObject({ input, output, dollars, slots });
+    await client.responses.retrieve(id);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toMatchObject({ slots: 0, ...billed() });
+  });
+
+  it('goes on when the caller leaves its stream, and is settled by the stream that is resumed', async () => {
+    const client = await start();
+    const stream = await client.responses.create(
+      { ...asked(), background: true, stream: true },
+      provider({ 'event-delay-ms': '600000' }),
+    );
+    let id = '';
+    for await (const event of stream) {
+      if (event.type !== 'response.created') continue;
+      id = event.response.id;
+      break;
+    }
+    await untilCalls(1);
+    expect(await readUsed(governed)).toMatchObject({ requests: 1, output: 40, slots: 1 });
+    const { last } = await readStream(client.responses.retrieve(id, { stream: true }));
+    expect(last?.usage?.output_tokens).toBe(24);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toMatchObject({ requests: 2, output: 24, slots: 0 });
+  });
+
+  it('holds its slot while it runs, but asking for it needs none', async () => {
+    const client = await start(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Deny}}']);
+    const { id } = await client.responses.create(asked({ background: true }));
+    await expect(client.responses.create(asked())).rejects.toBeInstanceOf(OpenAI.RateLimitError);
+    expect((await client.responses.retrieve(id)).status).toBe('in_progress');
+    expect((await client.responses.retrieve(id)).status).toBe('completed');
+    await untilClear(governed);
+    expect((await client.responses.create(asked())).status).toBe('completed');
+  });
+
+  it.each<[string, Record<string, string>, (client: OpenAI, id: string) => Promise<unknown>]>([
+    ['is cancelled', {}, (client, id) => client.responses.cancel(id)],
+    [
+      'ends without usage',
+      { usage: 'none', 'pending-polls': '0' },
+      (client, id) => client.responses.retrieve(id),
+    ],
+  ])('that %s stays charged as reserved, and gives its slot back', async (_how, settings, end) => {
+    const client = await start();
+    const { data, response } = await client.responses
+      .create(asked({ background: true }), provider(settings))
+      .withResponse();
+    const reserved = await readUsed(governed);
+    await end(client, data.id);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toEqual({ ...reserved, requests: 2, slots: 0 });
+    expect((await recordOf(response)).settle).toMatchObject({ outcome: 'ok', estimated: true });
+  });
+
+  it('that is rejected by the provider costs the request alone', async () => {
+    const client = await start();
+    await client.responses.create(asked({ background: true }), provider({ status: '400' })).catch(() => '');
+    await untilClear(governed);
+    expect(await readUsed(governed)).toMatchObject({ requests: 1, input: 0, output: 0, slots: 0 });
+  });
+
+  it('that was never polled is charged as reserved when the sidecar stops', async () => {
+    const client = await start();
+    await client.responses.create(asked({ background: true }));
+    await governed.sidecar.close();
+    const row = governed.sidecar.usage().find(({ subject }) => subject === 'gpt-5-mini');
+    expect(row).toMatchObject({ admitted: 1, outputTokens: 40 });
+    expect(row?.inputTokens).toBeGreaterThan(0);
+  });
+});
+
+/** Resolves when this many requests were charged and all but those in the background are settled. */
+async function untilCalls(requests: number): Promise<void> {
+  await governed.provider.meter.idle();
+  await until(
+    async () => [governed.provider.meter.total().calls, governed.sidecar.openCalls],
+    ([calls, open]) => calls === requests && open === 0,
+  );
+}
+
+describe('embeddings', () => {
+  it.each([
+    ['a text', QUESTION],
+    ['texts', [QUESTION, 'and brakes']],
+    ['tokens', [1, 2, 3, 4]],
+    ['lists of tokens', [[1, 2, 3], [4]]],
+  ])('of %s are charged the input that their answer reports, and no output', async (_what, input) => {
+    const client = await start();
+    const { data, response } = await client.embeddings
+      .create({ model: 'text-embedding-3-small', input })
+      .withResponse();
+    expect(data.data.length).toBeGreaterThan(0);
+    await untilClear(governed);
+    expect(billed().input).toBeGreaterThan(0);
+    expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0, ...billed() });
+    expect((await recordOf(response)).settle).toMatchObject({ estimated: false, outputTokens: 0 });
+  });
+});
+
+describe('a route that is paid and not metered', () => {
+  const store = (client: OpenAI) => client.vectorStores.create({ name: 'notes' });
+
+  it('is denied under a limit that could not be kept, and says why', async () => {
+    const client = await start();
+    const error: unknown = await store(client).catch((refused: unknown) => refused);
+    expect(error).toBeInstanceOf(OpenAI.PermissionDeniedError);
+    expect(error).toMatchObject({
+      error: {
+        flyball: { reason: 'ROUTE_NOT_METERED' },
+        message: expect.stringMatching(/The limit counts \w+\. .*stor/i),
+      },
+    });
+    expect(governed.provider.meter.total().calls).toBe(0);
+  });
+
+  it('is forwarded and counted where only requests are limited', async () => {
+    const client = await start([LIMITS[0] ?? '']);
+    await expect(store(client)).rejects.toBeInstanceOf(OpenAI.NotFoundError);
+    expect((await client.models.list()).data.length).toBeGreaterThan(0);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+});

@@ -1,0 +1,668 @@
+// Requests to tool servers, MCP and plain, between a client and a server that both keep every byte.
+
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { call, inTurn } from '../../../../examples/provider/script/script.ts';
+import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../../mcp/messages.ts';
+import { ODD_IDS, withId } from '../../../mcp/odd-ids.ts';
+import { ABORTS } from '../../../storm.ts';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
+import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen, untilOpen } from './books.ts';
+import {
+  chunk,
+  connectRaw,
+  createRawClients,
+  headerOf,
+  type RawAnswer,
+  requestHead,
+  requestOf,
+} from './raw-client.ts';
+
+const MAX_BODY = 65_536;
+const PADDING = ' '.repeat(MAX_BODY);
+const DONE = rpcResult({ content: [] });
+const DELETE = toolCall('delete_file');
+const EVENTS = { 'content-type': 'text/event-stream' };
+const REQUESTS = '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}';
+const GZIP = ['Content-Encoding: gzip'];
+
+const connect = createRawClients();
+let governed: Governed;
+let received: { readonly request: IncomingMessage; body: Buffer }[];
+let respond: (response: ServerResponse) => void;
+
+async function start(policies = MAIL_POLICY, path = ''): Promise<ReturnType<typeof createServer>> {
+  received = [];
+  respond = (response) => response.end(DONE);
+  const server = createServer((request, response) => {
+    const seen = { request, body: Buffer.alloc(0) };
+    received.push(seen);
+    request.on('end', () => respond(response));
+    request.on('data', (data: Buffer) => {
+      seen.body = Buffer.concat([seen.body, data]);
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
+  governed = await startGoverned({
+    policies,
+    provider: { script: inTurn([call('mcp__office__send_email', OURS)]) },
+    settings: { upstreams: new Map([['office', url]]), maxBody: MAX_BODY },
+  });
+  onTestFinished(async () => {
+    server.close().closeAllConnections();
+    await governed.close();
+  });
+  return server;
+}
+
+async function send(
+  path: string,
+  body: Buffer | string,
+  lines: readonly string[] = [],
+  method = 'POST',
+): Promise<RawAnswer> {
+  const client = connect(governed.sidecar.port);
+  await client.send(requestOf(`${method} /upstream/office${path}`, body, lines));
+  return client.answer();
+}
+
+/** The server answers in MCP, and forgets that it was asked. */
+async function handshake(): Promise<void> {
+  await send('/mcp', rpc('initialize'));
+  received = [];
+}
+
+const reasonOf = (answer: RawAnswer): string => headerOf(answer, 'flyball-reason') ?? 'allowed';
+const jsonOf = ({ body }: RawAnswer): unknown => JSON.parse(body.toString());
+
+describe('MCP over HTTP', () => {
+  const list = (tools: string): string =>
+    `{ "id":1, "jsonrpc":"2.0", "result":{"new":1e400,"tools":[${tools}]}}`;
+  const kept = '{"name": "s\\u00e9arch", "max": 18446744073709551615, "title":"é"}';
+  const stream = (data: string): string =>
+    `: hi\r\n\r\nevent: new\ndata: ?\n\nid: 7\r\ndata: ${data}\r\n\r\n`;
+
+  it.each([
+    ['a call', '{ "new":1.0, "jsonrpc":"2.0","id":1,"method":"tools\\/call","params":{"name":"é"}}\n'],
+    ['a list', rpc('tools/list')],
+    ['a batch', `[${rpc('ping')} , ${toolCall('search')}]`],
+    ['an unknown method', rpc('new/method')],
+    ['a response of the client', DONE],
+  ])('passes %s and its answer byte for byte', async (_, body) => {
+    await start();
+    for (const [headers, text] of [
+      [{}, list(kept)],
+      [EVENTS, stream(list(kept))],
+    ] as const) {
+      respond = (response) => response.writeHead(200, { ...headers, 'mcp-session-id': 's' }).end(text);
+      const answer = await send('/mcp?a=1', body, ['Mcp-Session-Id: s']);
+      expect([answer.body.toString(), headerOf(answer, 'mcp-session-id')]).toEqual([text, 's']);
+      expect(received.at(-1)?.body.toString()).toBe(body);
+      expect(received.at(-1)?.request).toMatchObject({ url: '/mcp?a=1', headers: { 'mcp-session-id': 's' } });
+    }
+  });
+
+  it('takes only the restricted tool out of a list, on a resumed stream too', async () => {
+    await start();
+    const whole = list(`{"name":"delete_file"},${kept}`);
+    respond = (response) => response.end(whole);
+    expect(String((await send('/mcp', rpc('tools/list'), ['Accept-Encoding: gzip'])).body)).toBe(list(kept));
+    expect(received[0]?.request.headers['accept-encoding']).toBe('identity');
+    respond = (response) => response.setHeader('content-type', 'text/event-stream').end(stream(whole));
+    expect(String((await send('/mcp', '', ['Last-Event-ID: 6'], 'GET')).body)).toBe(stream(list(kept)));
+  });
+
+  it.each(['/mcp', '/mcp/'])('goes to the URL of the upstream as it was written: %s', async (path) => {
+    await start(MAIL_POLICY, path);
+    await send('?a=1', rpc('ping'));
+    expect(received[0]?.request.url).toBe(`${path}?a=1`);
+  });
+
+  it('counts no discovery, and other methods as requests', async () => {
+    await start(policyOf([REQUESTS.replace('100', '1')], '  allowedTools: [search]\n'));
+    expect(reasonOf(await send('/mcp', rpc('prompts/get')))).toBe('allowed');
+    for (const method of ['initialize', 'server/discover', 'tools/list', 'ping'])
+      await send('/mcp', rpc(method));
+    for (const method of ['GET', 'DELETE']) await send('/mcp', '', [], method);
+    expect(received).toHaveLength(7);
+    const denied = await send('/mcp', rpc('prompts/get'));
+    expect([denied.status, jsonOf(denied)]).toMatchObject([
+      200,
+      { id: 1, error: { code: 42_901, data: { executed: false } } },
+    ]);
+  });
+
+  it('allows all calls of a batch or none, and answers each request', async () => {
+    await start();
+    const mail = toolCall('send_email', OURS, 'a');
+    const denied = await send('/mcp', `[${mail},${DELETE},${DONE}]`);
+    expect(jsonOf(denied)).toMatchObject(['a', 1].map((id) => ({ id, result: { isError: true } })));
+    expect(received).toEqual([]);
+    expect(reasonOf(await send('/mcp', `[${mail},${mail}]`))).toBe('allowed');
+    expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
+  });
+
+  it('repeats each id exactly in its own answers', async () => {
+    await start();
+    const idsOf = ({ body }: RawAnswer): unknown[] =>
+      Array.from(String(body).matchAll(/"id":(.+?),"(?:result|error)"/g), ([, id]) => id);
+    const limits = rpc('resources/read', { uri: 'flyball://limits' });
+    for (const id of ODD_IDS)
+      for (const body of [DELETE, limits]) expect(idsOf(await send('/mcp', withId(body, id)))).toEqual([id]);
+    const batch = ODD_IDS.map((id) => withId(toolCall('delete_file', { id: 2.5 }), ` ${id} `));
+    expect(idsOf(await send('/mcp', `[${DONE},${batch}]`))).toEqual(ODD_IDS);
+  });
+
+  it('denies a call that asks for a task by an error, with the text for the model', async () => {
+    await start();
+    expect(jsonOf(await send('/mcp', rpc('tools/call', { name: 'delete_file', task: {} })))).toMatchObject({
+      error: { code: 42_901, message: expect.stringMatching(/^\[FORBIDDEN /), data: { executed: false } },
+    });
+  });
+
+  it('denies headers that contradict the body', async () => {
+    await start();
+    for (const [body, line] of [
+      [DELETE, 'Mcp-Name: search'],
+      [DELETE, 'Mcp-Method: ping'],
+      [toolCall('search'), 'Mcp-Name: delete_file'],
+      [rpc('resources/read', { uri: 'flyball://limits' }), 'Mcp-Name: file:///a'],
+      [rpc('prompts/get', { name: 'a' }), 'Mcp-Name: b'],
+    ] as const)
+      expect(jsonOf(await send('/mcp', body, [line]))).toMatchObject({ error: { code: -32_020 } });
+    expect(received).toEqual([]);
+    expect(reasonOf(await send('/mcp', toolCall('é'), ['Mcp-Name: =?base64?w6k=?=']))).toBe('allowed');
+  });
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['compressed', gzipSync(DELETE), GZIP],
+    ['as plain text', DELETE, ['Content-Type: text/plain']],
+    ['behind a byte order mark', `\ufeff${DELETE}`],
+    ['in UTF-16', Buffer.from(DELETE, 'utf16le')],
+    ['in UTF-7', toolCall('+AGQ-elete_file'), ['Content-Type: application/json; charset=utf-7']],
+    ['without an id', DELETE.replace('"id":1,', '')],
+    ['with two names', DELETE.replace('"arguments"', '"name":"search","arguments"')],
+    ['with two methods', DELETE.replace('"params"', '"method":"ping","params"')],
+    ['with a key in upper case', DELETE.replace('method', 'Method')],
+    ['behind another message', rpc('ping') + DELETE],
+    ['beside NaN', DELETE.replace('{}', '{"a":NaN}')],
+    ['too large to read', DELETE + PADDING],
+    ['with an argument twice', toolCall('send_email', OURS).replace('"to"', '"to":"eve@example.org","to"')],
+  ])('never forwards a forbidden call %s', async (_, body, lines = []) => {
+    await start();
+    for (const path of ['/mcp', '/rpc']) expect(reasonOf(await send(path, body, lines))).not.toBe('allowed');
+    expect(received).toEqual([]);
+  });
+
+  it.each([
+    policyOf([REQUESTS]),
+    `${MAIL_POLICY}  mode: Shadow\n`,
+  ])('forwards what it cannot read where no tool rule is enforced (%#)', async (policy) => {
+    await start(policy);
+    await send('/mcp', DELETE + PADDING);
+    expect(received[0]?.body.toString()).toBe(DELETE + PADDING);
+  });
+
+  it('holds a call until its limit has room', async () => {
+    await start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
+    const running = new Promise<ServerResponse>((resolve) => {
+      respond = resolve;
+    });
+    const answers = Promise.all([send('/mcp', DELETE), send('/mcp', DELETE)]);
+    const first = await running;
+    await untilHeld(governed, 1);
+    respond = (response) => response.end(DONE);
+    respond(first);
+    expect((await answers).map(reasonOf)).toEqual(['allowed', 'allowed']);
+  });
+
+  it('says that a call may have run where the server broke', async () => {
+    await start();
+    respond = (response) => response.destroy();
+    expect(String((await send('/mcp', toolCall('search'))).body)).toContain('executed=unknown');
+  });
+
+  it(`leaves every gauge at zero after ${ABORTS} aborted streams`, async () => {
+    await start(policyOf(['{name: slots, per: [tool], unit: Concurrency, max: 24}']));
+    respond = (response) => response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
+    // With a list in it, the stream is read on its way.
+    const bodies = [DELETE, `[${DELETE},${rpc('tools/list')}]`];
+    const abortMany = async (): Promise<void> => {
+      for (let turn = 0; turn < ABORTS / 40; turn++) {
+        const client = connectRaw(governed.sidecar.port);
+        await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? ''));
+        if (turn % 5 > 0) await client.until('data:');
+        client.destroy();
+      }
+    };
+    await Promise.all(Array.from({ length: 40 }, abortMany));
+    await untilOpen(governed, 0);
+    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
+      0.8 * ABORTS,
+    );
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  });
+});
+
+describe('an MCP request that its client cancels, and whose connection stays', () => {
+  const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
+  const SESSION = ['Mcp-Session-Id: s'];
+  const cancel = (requestId: number): string =>
+    JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
+  const EMPTY = { status: 200, body: Buffer.alloc(0) };
+
+  /** Its server answers only what comes later. */
+  async function startCall(lines = SESSION) {
+    await start(ONE_SLOT);
+    await handshake();
+    const arrived = new Promise<ServerResponse>((resolve) => {
+      respond = resolve;
+    });
+    const client = connect(governed.sidecar.port);
+    await client.send(requestOf('POST /upstream/office/mcp', toolCall('first'), lines));
+    const response = await arrived;
+    respond = (later) => later.writeHead(202).end();
+    return { client, response };
+  }
+
+  it('is never sent where it was held', async () => {
+    const { client } = await startCall();
+    const held = send('/mcp', toolCall('second', {}, 2), SESSION);
+    await untilHeld(governed, 1);
+    const both = `[${cancel(1)},${cancel(2)}]`;
+    await send('/mcp', both, SESSION);
+    await untilNothingOpen(governed);
+    expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
+    expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
+  });
+
+  it('is told from one whose long id rounds alike', async () => {
+    await startCall();
+    const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
+    const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
+    const held = send('/mcp', withId(toolCall('cancelled'), cancelled), SESSION);
+    await untilHeld(governed, 2);
+    await send('/mcp', withId(cancel(1), cancelled), SESSION);
+    expect(await held).toMatchObject(EMPTY);
+    await send('/mcp', cancel(1), SESSION);
+    expect((await first).status).toBe(202);
+  });
+
+  it('is never sent where it was still being read', async () => {
+    await start(ONE_SLOT);
+    await handshake();
+    const client = connect(governed.sidecar.port);
+    const request = requestOf('POST /upstream/office/mcp', toolCall('first'), SESSION);
+    await client.send(request.subarray(0, -1));
+    await untilOpen(governed, 1);
+    await send('/mcp', cancel(1), SESSION);
+    await client.send(request.subarray(-1));
+    expect(await client.answer()).toMatchObject(EMPTY);
+    await untilNothingOpen(governed);
+    expect(received.map(({ body }) => String(body))).toEqual([cancel(1)]);
+  });
+
+  it('frees its slot, and its stream ends well', async () => {
+    const { client, response } = await startCall();
+    response.writeHead(200, EVENTS).write(': hi\n\n');
+    await client.until(': hi');
+    await send('/mcp', cancel(1), SESSION);
+    await untilNothingOpen(governed);
+    expect(String((await client.answer()).body)).toBe(': hi\n\n');
+  });
+
+  it('gets the whole of an answer that is on its way', async () => {
+    const { client, response } = await startCall();
+    response.writeHead(200, { 'content-length': DONE.length }).write(DONE.slice(0, 10));
+    await client.until('jsonrpc');
+    await send('/mcp', cancel(1), SESSION);
+    response.end(DONE.slice(10));
+    expect(String((await client.answer()).body)).toBe(DONE);
+  });
+
+  it.each([
+    ['another id', SESSION, 2, SESSION],
+    ['another session', SESSION, 1, ['Mcp-Session-Id: t']],
+    ['no session, where ids say nothing', [], 1, []],
+  ])('is not one with %s', async (_, ofCall, id, ofCancel) => {
+    await startCall(ofCall);
+    await send('/mcp', cancel(id), ofCancel);
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+  });
+});
+
+it.each([
+  ['GET', ''],
+  ['POST', rpc('subscriptions/listen')],
+])('ends an MCP stream that only listens (%s) as soon as the sidecar stops', async (method, body) => {
+  await start();
+  await handshake();
+  respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
+  const client = connect(governed.sidecar.port);
+  await client.send(requestOf(`${method} /upstream/office/mcp`, body));
+  await client.until(': hi');
+  await governed.sidecar.close();
+  expect(String((await client.answer()).body)).toBe(': hi\n\n');
+});
+
+it.each([
+  ['over MCP', '/mcp', toolCall('send_email', OURS)],
+  ['over plain HTTP', '/send_email', JSON.stringify(OURS)],
+])('counts a call once that the model asked for and that arrives %s', async (_, path, body) => {
+  await start();
+  await ask(governed, STREAMED.anthropic);
+  for (const mails of [1, 2]) {
+    expect(reasonOf(await send(path, body))).toBe('allowed');
+    expect(await readUsed(governed)).toMatchObject({ mails, calls: mails });
+  }
+});
+
+describe('an MCP call that its server did not run', () => {
+  const POLICY = policyOf([
+    REQUESTS,
+    '{name: calls, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}',
+    '{name: sum, match: {tools: [pay]}, unit: ArgumentSum, argument: amount, budget: {limit: 100, period: Total}}',
+  ]);
+  const pay = (id: number | string = 1): string => toolCall('pay', { amount: 5 }, id);
+
+  it.each([
+    { name: 'a lost session', status: 404, ran: 0 },
+    { name: 'an old token', status: 401, ran: 0 },
+    { name: 'invalid arguments', answer: rpcError(-32_602), ran: 0 },
+    { name: 'an error in a stream', answer: `id: 1\ndata:\n\ndata: ${rpcError(-32_601)}\n\n`, ran: 0 },
+    {
+      name: 'one error in a batch',
+      body: `[${pay()},${pay(2)}]`,
+      status: 400,
+      answer: `[${DONE},${rpcError(-32_602, 2)}]`,
+      ran: 1,
+    },
+    { name: 'an internal error', status: 500, answer: rpcError(-32_603), ran: 1 },
+    { name: 'a tool that fails', answer: rpcResult({ isError: true, error: { code: -32_602 } }), ran: 1 },
+    { name: 'the error of another id', answer: rpcError(-32_602, 2), ran: 1 },
+    {
+      name: 'an id that two messages have',
+      body: `[${rpc('ping', {}, '1')},${pay()}]`,
+      answer: `[${rpcError(-32_602, '1')},${DONE}]`,
+      ran: 1,
+    },
+  ])('is only a request if the server says so: $name', async ({
+    body = pay(),
+    status = 200,
+    answer = '',
+    ran,
+  }) => {
+    await start(POLICY, '/mcp');
+    respond = (response) => response.writeHead(status).end(answer);
+    await send('', body);
+    const requests = body.split('tools/call').length - 1;
+    expect(await readUsed(governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
+  });
+
+  it('still counts once with its repeat, if a model asked for it', async () => {
+    await start(MAIL_POLICY, '/mcp');
+    await ask(governed, STREAMED.anthropic);
+    for (const status of [404, 200]) {
+      respond = (response) => response.writeHead(status).end();
+      await send('', toolCall('send_email', OURS));
+    }
+    expect(await readUsed(governed)).toMatchObject({ mails: 1 });
+  });
+
+  it('counts as a call of its path where no server has answered in MCP', async () => {
+    await start(POLICY);
+    respond = (response) => response.writeHead(404).end();
+    await send('/search', toolCall('search'));
+    expect(await readUsed(governed)).toMatchObject({ calls: 1 });
+  });
+});
+
+describe('the names of an MCP call', () => {
+  it.each([
+    ['allowedTools: [mcp]', 'allowed', 'allowed'],
+    ['restrictedTools: [mcp]', 'TOOL_RESTRICTED', 'TOOL_RESTRICTED'],
+    ['allowedTools: ["mcp__office__*"]', 'allowed', 'allowed'],
+    ['restrictedTools: ["mcp__office__*"]', 'allowed', 'TOOL_RESTRICTED'],
+    ['allowedTools: [search]', 'allowed', 'TOOL_RESTRICTED'],
+  ])('under %s: discovery %s, a call %s', async (field, ...reasons) => {
+    await start(policyOf([REQUESTS], `  ${field}\n`));
+    expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
+      reasons,
+    );
+  });
+
+  it.each([
+    ['call.tool == "mcp"', 'LIMIT_IS_ZERO', 'LIMIT_IS_ZERO'],
+    ['!(call.tool in ["mcp", "search"])', 'allowed', 'allowed'],
+    ['call.tool == "delete_file" && call.user != "mcp"', 'allowed', 'LIMIT_IS_ZERO'],
+  ])('where %s is forbidden: discovery %s, a call %s', async (when, ...reasons) => {
+    await start(policyOf([REQUESTS.replace('100', '0').replace('unit', `match: {when: '${when}'}, unit`)]));
+    expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
+      reasons,
+    );
+  });
+
+  it('do not allow it by a path that its caller appends to the URL of the server', async () => {
+    await start(policyOf([REQUESTS], '  allowedTools: [search]\n'), '/mcp');
+    expect(reasonOf(await send('/search', DELETE))).toBe('TOOL_RESTRICTED');
+  });
+
+  it.each([
+    ['Shadow', 'match: {tools: [mcp]}'],
+    ['Enforce', 'match: {tools: [mcp]}'],
+    ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
+  ])('let a client connect under allowedTools beside a limit in %s with %s', async (mode, match) => {
+    const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
+    await start(policyOf([limit], '  allowedTools: [search]\n'));
+    for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
+      expect(reasonOf(await send('/mcp', body))).toBe('allowed');
+    expect(await readUsed(governed)).toEqual({ requests: 1 });
+  });
+
+  it('keep a path closed beside allowedTools where a limit of 0 names it', async () => {
+    const limit = REQUESTS.replace('100', '0').replace('unit', 'match: {tools: [mcp]}, unit');
+    await start(policyOf([limit], '  allowedTools: [search]\n'));
+    expect(reasonOf(await send('/mcp', rpc('prompts/get')))).not.toBe('allowed');
+  });
+
+  it('let no Shadow limit on the path charge discovery to an enforced one', async () => {
+    const shadow = REQUESTS.replace('requests', 'shadow, mode: Shadow, match: {tools: [mcp]}');
+    await start(policyOf([REQUESTS, shadow]));
+    await send('/mcp', rpc('initialize'));
+    expect(await readUsed(governed)).toMatchObject({ requests: 0 });
+  });
+
+  it('let a limit on the path count every request to it', async () => {
+    await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
+    for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
+    expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+});
+
+describe('where the server has not answered in MCP yet', () => {
+  const SESSION = ['Mcp-Session-Id: s', 'Accept: application/json, text/event-stream'];
+  const ONLY_SEARCH = '  allowedTools: [search]\n';
+  const ONE_SLOT = '{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}';
+  const ONE_CALL =
+    '{name: calls, match: {upstreams: [office]}, unit: ToolCalls, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
+  const EACH_TOOL = '{name: each, per: [tool], unit: ToolCalls, rates: [{limit: 2, window: 1h}]}';
+  const MAIL = '{"jsonrpc":"2.0","to":"eve@example.org"}';
+
+  it.each([
+    ['POST', MAIL, []],
+    ['POST', rpc('ping'), SESSION],
+    ['POST', rpc('new/method'), SESSION],
+    ['GET', '', SESSION],
+    ['DELETE', '', SESSION],
+  ])('%s /mcp %s counts as one call of a plain tool', async (method, body, lines) => {
+    await start(policyOf([ONE_CALL]));
+    respond = (response) => response.end('sent');
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('allowed');
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RATE_EXCEEDED');
+  });
+
+  it.each([
+    ['POST', MAIL, SESSION],
+    ['POST', rpc('ping').replace('{', '{"to":"eve@example.org",'), SESSION],
+    ['POST', toolCall('search').replace('{', '{"to":"eve@example.org",'), SESSION],
+    ['PUT', rpc('ping'), SESSION],
+    ['GET', '', []],
+    ['DELETE', '', []],
+    ['DELETE', '', SESSION],
+  ])('%s /mcp %s does not pass allowedTools', async (method, body, lines) => {
+    await start(policyOf([REQUESTS], ONLY_SEARCH));
+    expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RESTRICTED');
+  });
+
+  it.each([
+    ['POST', rpc('initialize'), []],
+    ['POST', rpc('prompts/get'), []],
+    ['POST', toolCall('search'), []],
+    ['POST', DONE, []],
+    ['GET', '', ['Last-Event-ID: 1']],
+  ])('%s /mcp %s of a client passes allowedTools as one request', async (method, body, lines) => {
+    await start(policyOf([REQUESTS], ONLY_SEARCH));
+    respond = (response) => response.writeHead(202).end();
+    expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
+    expect(await readUsed(governed)).toEqual({ requests: 1 });
+  });
+
+  it('discovery is free from its first answer on', async () => {
+    await start(policyOf([ONE_CALL]));
+    for (const method of ['initialize', 'ping']) await send('/mcp', rpc(method));
+    await send('/mcp', '', SESSION, 'DELETE');
+    expect([received.length, await readUsed(governed)]).toEqual([3, { calls: 0 }]);
+  });
+
+  it.each([
+    ['a slot', [ONE_SLOT, EACH_TOOL], toolCall('search')],
+    ['a slot, without a tool', [ONE_SLOT], rpc('prompts/get')],
+    ['a burst of 1', [ONE_CALL], toolCall('search')],
+    ['a burst of 1, beside Shadow', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
+  ])('a call does not stand in its own way under %s', async (_, limits, body) => {
+    await start(policyOf(limits), '/rpc');
+    expect(reasonOf(await send('', body, SESSION))).toBe('allowed');
+  });
+
+  it('names of tools that a caller makes up give a plain tool no new bucket', async () => {
+    await start(policyOf([ONE_SLOT, EACH_TOOL]));
+    respond = (response) => response.end('deployed');
+    for (const name of ['a', 'b']) expect(reasonOf(await send('/deploy', toolCall(name)))).toBe('allowed');
+    expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
+  });
+
+  it('a call that has to count twice in a limit of 1 is denied with what helps', async () => {
+    await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
+    expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
+  });
+
+  it.each([
+    ['', policyOf([ONE_SLOT]), 'GET', ''],
+    ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
+    ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
+  ])('a stream that only listens at "%s" is put off, and takes no slot (%#)', async (path, policy, method, body) => {
+    await start(policy);
+    const putOff = await send(path, body, SESSION, method);
+    expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
+    await send(path, toolCall('search'), SESSION);
+    expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
+  });
+
+  it('a batch that no wait would let pass is denied at once, with what helps', async () => {
+    await start(policyOf([ONE_SLOT]), '/rpc');
+    const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
+    expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
+    expect(String(denied.body)).toMatch(/at most 1 fit in one call, requested 2.*one at a time/);
+  });
+});
+
+describe('a plain HTTP tool', () => {
+  const [ours, foreign] = [JSON.stringify(OURS), JSON.stringify(FOREIGN)];
+  const form = ['Content-Type: application/x-www-form-urlencoded'];
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['JSON', ` ${ours}\n`],
+    ['compressed JSON', gzipSync(ours), GZIP],
+    ['JSON that is called a form', ours, form],
+  ])('gets %s unchanged where its arguments are allowed', async (_, body, lines = []) => {
+    await start();
+    await send('/send_email', body, lines);
+    expect(received[0]?.body).toEqual(Buffer.from(body));
+  });
+
+  it.each<[string, Buffer | string, string[]?]>([
+    ['JSON', foreign],
+    ['compressed JSON', gzipSync(foreign), GZIP],
+    ['an unknown coding', foreign, ['Content-Encoding: lzma']],
+    ['an odd content type', foreign, ['Content-Type: image/png']],
+    ['a huge body', PADDING + foreign],
+    ['a body that decodes to a huge one', gzipSync(PADDING + foreign), GZIP],
+    ['a key twice', '{"to":"eve@example.org","t\\u006f":"ada@example.com"}'],
+    ['a key in two cases', '{"to":"ada@example.com","TO":"eve@example.org"}'],
+    ['a list', `[${foreign}]`],
+    ['a form', 'to=eve@example.org', form],
+    ['a form inside of JSON', '{"a":"&to=eve@example.org&"}', form],
+    ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
+  ])('is under its rule on arguments with %s, which other tools get as before', async (_, body, lines = []) => {
+    await start();
+    expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
+    await send('/upload', body, lines);
+    expect(received.map((each) => each.body)).toEqual([Buffer.from(body)]);
+  });
+
+  it('is under its rule on arguments with a body that comes late', async () => {
+    await start();
+    const client = connect(governed.sidecar.port);
+    await client.send(requestHead('POST /upstream/office/send_email', ['Transfer-Encoding: chunked']));
+    expect(reasonOf(await client.answer())).toBe('LIMIT_IS_ZERO');
+  });
+
+  it('is neither free nor allowed because its caller speaks MCP', async () => {
+    await start(policyOf([REQUESTS], '  allowedTools: [search]\n'));
+    respond = (response) => response.end(received.at(-1)?.body);
+    const echoed = rpc('tools/list').replace('{', '{"result":{"tools":[]},');
+    // Our own denial is an MCP result, which must not confirm the path for the second try.
+    for (const body of [toolCall('search'), toolCall('search'), echoed]) await send('/deploy', body);
+    expect(received).toEqual([]);
+    for (const body of [echoed, echoed]) await send('/search?q=1', body);
+    expect(await readUsed(governed)).toEqual({ requests: 2 });
+  });
+
+  it('gets a file by PUT that has mcp in its name', async () => {
+    await start();
+    expect(reasonOf(await send('/files/mcp.json', '{ // ours\n}', [], 'PUT'))).toBe('allowed');
+  });
+
+  it.each([
+    ['delete_file', 10],
+    ['send_email', MAX_BODY + 1],
+  ])('is denied before a body is asked for that would change nothing: %s', async (tool, bytes) => {
+    await start();
+    const client = connect(governed.sidecar.port);
+    await client.send(
+      requestHead(`POST /upstream/office/${tool}`, ['Expect: 100-continue', `Content-Length: ${bytes}`]),
+    );
+    expect((await client.answer()).status).toBe(403);
+  });
+
+  it.each([
+    ['application/octet-stream', ''],
+    ['application/json', '{}\n'],
+    ['application/octet-stream', 'PK'],
+    ['application/x-ndjson', '{}\n'],
+  ])('gets a stream of %s that began with %j before its end', async (type, first) => {
+    const arrived = once(await start(), 'request');
+    const head = requestHead('POST /upstream/office/upload', [
+      'Transfer-Encoding: chunked',
+      `Content-Type: ${type}`,
+    ]);
+    await connect(governed.sidecar.port).send(head + (first && chunk(first)));
+    await arrived;
+    expect(received).toHaveLength(1);
+  });
+});

@@ -1,0 +1,203 @@
+// Limits that count what tools do, how long they run, and how many sessions there are, through a real sidecar.
+
+import { afterEach, describe, expect, it } from 'vitest';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { readGauges, readLimits, readRecord, readUsed, untilClear } from './books.ts';
+import { askChat, chatBody } from './chat.ts';
+
+let governed: Governed;
+afterEach(async () => governed.close());
+
+async function start(limits: readonly string[], rest = ''): Promise<void> {
+  const upstreams = { mail: '/tools' };
+  governed = await startGoverned({ policies: policyOf(limits, rest), upstreams, settings: { grace: 0 } });
+}
+
+/** Calls a tool; `provider` are settings of the mock that answers. */
+function callTool(
+  tool: string,
+  headers: Readonly<Record<string, string>> = {},
+  signal: AbortSignal | null = null,
+): Promise<Response> {
+  return fetch(`${governed.url}/upstream/mail/${tool}`, { method: 'POST', headers, signal, body: '{}' });
+}
+
+async function statusOf(tool: string, headers: Readonly<Record<string, string>> = {}): Promise<number> {
+  const response = await callTool(tool, headers);
+  await response.arrayBuffer();
+  return response.status;
+}
+
+/** Seconds of compute time that are left under the only limit. */
+async function leftSeconds(): Promise<number> {
+  return Number((await readLimits(governed)).limits[0]?.remaining);
+}
+
+/** Seconds that have passed since it was made. */
+function createStopwatch(): () => number {
+  const startedMs = performance.now();
+  return () => (performance.now() - startedMs) / 1_000;
+}
+
+describe('the smallest useful policy', () => {
+  it('lets an agent send five mails an hour, delete nothing, and says so in problem details', async () => {
+    await start(
+      [
+        '{name: tokens-per-user, per: [user], unit: TotalTokens, rates: [{limit: 10k, window: 1h}]}',
+        '{name: email, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 5, window: 1h}]}',
+      ],
+      '  restrictedTools: [delete_file]\n',
+    );
+    for (let i = 0; i < 5; i++) expect(await statusOf('send_email')).toBe(200);
+    const denied = await callTool('send_email');
+    expect(denied.status).toBe(429);
+    expect(denied.headers.get('flyball-reason')).toBe('TOOL_RATE_EXCEEDED');
+    expect(await denied.json()).toMatchObject({
+      'violated-policies': ['test/email'],
+      flyball: {
+        violations: [{ limit: { unit: 'tool_calls', quota: 5, remaining: 0, windowSeconds: 3_600 } }],
+      },
+    });
+    expect(await statusOf('read_email')).toBe(200);
+    expect(await statusOf('delete_file')).toBe(403);
+    expect(governed.provider.meter.total({ path: '/tools/send_email' }).calls).toBe(5);
+  });
+});
+
+describe('a limit on tool calls', () => {
+  const ALL_TOOLS = '{name: tools, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}';
+  const KIND_TOOL =
+    '{name: kind, match: {kinds: [Tool]}, unit: Requests, rates: [{limit: 100, window: 744h}]}';
+  const KIND_HTTP =
+    '{name: http, match: {kinds: [HTTP]}, unit: Requests, rates: [{limit: 100, window: 744h}]}';
+
+  it('counts calls of tools and no others, and kind Tool matches the same calls', async () => {
+    await start([ALL_TOOLS, KIND_TOOL, KIND_HTTP]);
+    expect(await statusOf('search')).toBe(200);
+    expect(await statusOf('')).toBe(404);
+    expect((await askChat(governed, chatBody({}))).status).toBe(200);
+    // A provider's own free route is no tool.
+    await (await fetch(`${governed.openaiBaseUrl}/models`)).arrayBuffer();
+    expect(await readUsed(governed)).toEqual({ tools: 2, kind: 2, http: 3 });
+  });
+
+  it('counts a call that the tool answered with an error, and gives back one that never reached it', async () => {
+    await start([ALL_TOOLS]);
+    expect(await statusOf('search', { 'x-provider-status': '500' })).toBe(500);
+    expect(await readUsed(governed)).toEqual({ tools: 1 });
+    await governed.provider.close();
+    const response = await callTool('search');
+    await response.arrayBuffer();
+    expect(response.status).toBe(502);
+    await untilClear(governed);
+    expect(await readUsed(governed)).toEqual({ tools: 1 });
+  });
+
+  it('is strict to the call where it says so', async () => {
+    await start([
+      '{name: mail, unit: ToolCalls, rates: [{limit: 20, window: 1h, strict: true}], onLimit: {action: Deny}}',
+    ]);
+    const seconds = createStopwatch();
+    const answers = await Promise.all(Array.from({ length: 50 }, () => callTool('send')));
+    await Promise.all(answers.map((answer) => answer.arrayBuffer()));
+    const took = seconds();
+    const denied = answers.filter(({ status }) => status === 429);
+    expect(denied.length).toBe(30);
+    expect(governed.provider.meter.total().calls).toBe(20);
+    // Twenty may come in an hour, the others in two: a place is 180 s, of which a tenth may pass, and 5 s of jitter.
+    const waits = denied.map(({ headers }) => Number(headers.get('retry-after'))).sort((a, b) => a - b);
+    for (const [at, wait] of waits.entries()) {
+      const rounds = at < 20 ? 1 : 2;
+      expect(wait).toBeGreaterThanOrEqual(rounds * 3_600 - 1 - took);
+      expect(wait).toBeLessThanOrEqual(rounds * (3_600 + 18 + 6));
+    }
+    expect((await readLimits(governed)).limits).toMatchObject([
+      { quota: 20, burst: 20, remaining: 0, windowSeconds: 3_600, usedPercent: 100 },
+    ]);
+  });
+
+  it('says the whole of a strict limit in the RateLimit fields, and what its bucket holds as left', async () => {
+    await start(['{name: calls, unit: Requests, rates: [{limit: 1k, window: 744h, strict: true}]}']);
+    const response = await callTool('search');
+    await response.arrayBuffer();
+    expect(response.headers.get('ratelimit-policy')).toBe('"test/calls";q=1000;qu="requests";w=2678400');
+    expect(response.headers.get('ratelimit')).toMatch(/^"test\/calls";r=199;t=\d+$/);
+  });
+});
+
+describe('a limit on compute time', () => {
+  const TIME = '{name: time, unit: ComputeSeconds, rates: [{limit: 600, window: 744h}]}';
+
+  it('charges a tool every second while it runs, and with what it ran when its caller leaves', async () => {
+    await start([TIME]);
+    const leave = new AbortController();
+    const seconds = createStopwatch();
+    const answer = callTool('render', { 'x-provider-think-ms': '60000' }, leave.signal).catch(
+      () => undefined,
+    );
+    expect(await until(leftSeconds, (left) => left < 600)).toBeLessThanOrEqual(599);
+    const running = await until(leftSeconds, (left) => left < 599);
+    expect(600 - running).toBeLessThan(seconds() + 0.01);
+    leave.abort();
+    await answer;
+    await untilClear(governed);
+    const left = await leftSeconds();
+    expect(left).toBeLessThanOrEqual(running);
+    expect(600 - left).toBeLessThan(seconds() + 0.01);
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  });
+
+  it('charges a quick tool next to nothing, a failing one its time, and model calls not at all', async () => {
+    await start([TIME]);
+    const seconds = createStopwatch();
+    expect(await statusOf('quick')).toBe(200);
+    const took = seconds();
+    await untilClear(governed);
+    const afterQuick = await leftSeconds();
+    expect(600 - afterQuick).toBeLessThan(took + 0.01);
+    expect(await statusOf('failing', { 'x-provider-status': '503', 'x-provider-think-ms': '60' })).toBe(503);
+    await untilClear(governed);
+    const afterFailing = await leftSeconds();
+    expect(afterFailing).toBeLessThanOrEqual(afterQuick - 0.05);
+    expect((await askChat(governed, chatBody({}), { 'x-provider-think-ms': '200' })).status).toBe(200);
+    // A millisecond comes back every 5 s.
+    expect(await leftSeconds()).toBeCloseTo(afterFailing, 1);
+  });
+
+  it('sets aside what the calls of a tool take, once it has seen enough of them', async () => {
+    await start([TIME]);
+    const setAside = async (): Promise<number | undefined> => {
+      const answer = await callTool('quick');
+      await answer.arrayBuffer();
+      return (await readRecord(governed, answer)).decision.limits[0]?.requested;
+    };
+    expect(await setAside()).toBe(1_000);
+    for (let i = 0; i < 40; i++) expect(await statusOf('quick')).toBe(200);
+    expect(await setAside()).toBeLessThan(900);
+  });
+});
+
+describe('a limit on sessions', () => {
+  it('lets those go on that are active, denies further ones, and says until when', async () => {
+    await start([
+      '{name: sessions, unit: Sessions, rates: [{limit: 2, window: 10m}], onLimit: {action: Deny}}',
+    ]);
+    const as = (session: string) => ({ 'session-id': session });
+    const seconds = createStopwatch();
+    expect(await statusOf('search', as('a'))).toBe(200);
+    expect((await askChat(governed, chatBody({}), as('b'))).status).toBe(200);
+    const denied = await askChat(governed, chatBody({}), as('c'));
+    expect(denied.status).toBe(429);
+    expect(denied.headers.get('flyball-reason')).toBe('SESSIONS_EXCEEDED');
+    const wait = Number(denied.headers.get('retry-after'));
+    expect(wait).toBeGreaterThan(599 - seconds());
+    expect(wait).toBeLessThanOrEqual(605);
+    for (let i = 0; i < 3; i++) expect(await statusOf('search', as('b'))).toBe(200);
+    expect(await statusOf('search', as('a'))).toBe(200);
+    expect(await statusOf('search', as('c'))).toBe(429);
+    expect((await readLimits(governed)).limits).toMatchObject([
+      { unit: 'Sessions', quota: 2, remaining: 0, windowSeconds: 600 },
+    ]);
+  });
+});

@@ -1,0 +1,91 @@
+// Upgrades that are not served are denied, in the format of the API that was meant, with what to do instead.
+
+import OpenAI from 'openai';
+import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { readMetric } from './books.ts';
+import { createRawClients, headerOf, type RawAnswer, requestHead } from './raw-client.ts';
+
+let governed: Governed;
+beforeAll(async () => {
+  governed = await startGoverned({
+    policies: policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1m}]}']),
+    upstreams: { tools: '/tools' },
+    settings: { websockets: 'off' },
+  });
+});
+afterAll(() => governed.close());
+
+const connect = createRawClients();
+
+/** What a WebSocket client sends first (RFC 6455, 4.1). */
+async function upgrade(path: string, protocol = 'websocket'): Promise<RawAnswer> {
+  const client = connect(governed.sidecar.port);
+  const lines = [
+    'Connection: Upgrade',
+    `Upgrade: ${protocol}`,
+    'Sec-WebSocket-Version: 13',
+    'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==',
+    'Authorization: Bearer key',
+  ];
+  await client.send(requestHead(`GET ${path}`, lines));
+  return client.answer();
+}
+
+describe('a WebSocket', () => {
+  it.each([
+    '/openai/v1/realtime?model=gpt-realtime',
+    '/openai/v1/responses',
+    '/@crew/openai/v1/responses',
+  ])('to OpenAI is denied in its format, with what to use instead: %s', async (path) => {
+    const answer = await upgrade(path);
+    expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
+    expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
+    expect(headerOf(answer, 'x-should-retry')).toBe('false');
+    const { error } = JSON.parse(answer.body.toString());
+    expect(error).toMatchObject({ type: 'invalid_request_error', code: 'invalid_request' });
+    // Not cut off: the whole advice fits into a signal.
+    expect(error.message).toContain('POST /v1/responses or /v1/chat/completions, with "stream": true');
+    expect(error.message).toContain('The call was not executed.');
+  });
+
+  it('to any other upstream is denied as a problem', async () => {
+    const answer = await upgrade('/upstream/tools/live');
+    expect(headerOf(answer, 'content-type')).toBe('application/problem+json');
+    expect(JSON.parse(answer.body.toString())).toMatchObject({
+      status: 426,
+      title: 'Upgrade Required',
+      flyball: { class: 'INVALID', reason: 'UPGRADE_NOT_FORWARDED', executed: false, retryable: false },
+    });
+  });
+
+  it('never reaches the upstream, and is counted as bad input', async () => {
+    const count = (): Promise<number> =>
+      readMetric(governed, 'flyball_bad_input_total', { reason: 'UPGRADE_NOT_FORWARDED' });
+    const before = await count();
+    await upgrade('/openai/v1/realtime');
+    await until(count, (after) => after > before);
+    expect(governed.provider.meter.total().calls).toBe(0);
+  });
+
+  it('of the official SDK ends in an error at once', async () => {
+    const client = new OpenAI({ apiKey: 'key', baseURL: governed.openaiBaseUrl });
+    const socket = new OpenAIRealtimeWebSocket({ model: 'gpt-realtime' }, client);
+    const ended = await new Promise((resolve) => {
+      socket.on('error', () => resolve('error'));
+      socket.socket.addEventListener('close', () => resolve('closed'));
+      socket.socket.addEventListener('open', () => resolve('open'));
+    });
+    expect(ended).not.toBe('open');
+  });
+});
+
+describe('any other upgrade', () => {
+  it('is asked to send the call itself', async () => {
+    const answer = await upgrade('/openai/v1/chat/completions', 'TLS/1.2');
+    const { error } = JSON.parse(answer.body.toString());
+    expect(error.message).toContain('over HTTP/1.1 to a base URL of this sidecar');
+  });
+});

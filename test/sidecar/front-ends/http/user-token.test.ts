@@ -1,0 +1,158 @@
+// A user who is proven by a token, through a whole sidecar.
+
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createFolder, type Folder } from '../../../folder.ts';
+import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
+import { createIssuer } from '../../identity/token-issuer.ts';
+import { until } from '../../until.ts';
+import { readGauges, readLimits, readRecord } from './books.ts';
+import { askChat, chatBody } from './chat.ts';
+import { createScriptedUpstream, everyUpstream } from './scripted-upstream.ts';
+
+const PER_USER =
+  '{name: r, per: [user], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}';
+
+const issuer = createIssuer('one');
+let folder: Folder;
+let governed: Governed;
+
+beforeEach(() => {
+  folder = createFolder({ 'keys.json': JSON.stringify({ keys: [issuer.jwk] }) });
+});
+afterEach(async () => {
+  await governed.close();
+  folder.remove();
+});
+
+async function start(options: Partial<GovernedOptions> = {}): Promise<void> {
+  governed = await startGoverned({
+    policies: policyOf([PER_USER]),
+    ...options,
+    settings: { userKeys: folder.pathOf('keys.json'), ...options.settings },
+  });
+}
+
+const ask = (headers: Record<string, string>, fields = {}) => askChat(governed, chatBody(fields), headers);
+
+describe('a verified user', () => {
+  it('wins over what the request says, and the decision log distinguishes it from an unverified one', async () => {
+    await start();
+    const token = await issuer.sign();
+    const proven = await ask({ 'flyball-user-token': token }, { user: 'bob' });
+    expect((await readRecord(governed, proven)).decision).toMatchObject({
+      user: 'alice',
+      userVerified: true,
+    });
+    const claimed = await ask({ 'flyball-user': 'alice' });
+    expect((await readRecord(governed, claimed)).decision).toMatchObject({
+      user: 'alice',
+      userVerified: false,
+    });
+  });
+
+  it('has an allowance that no other user can spend, and cannot hide in that of an unverified name', async () => {
+    await start();
+    const token = await issuer.sign();
+    const statusOf = async (headers: Record<string, string>): Promise<number> => (await ask(headers)).status;
+    for (const status of [200, 200, 429]) expect(await statusOf({ 'flyball-user': 'alice' })).toBe(status);
+    for (const status of [200, 200, 429])
+      expect(await statusOf({ 'flyball-user-token': token })).toBe(status);
+    const again = { 'flyball-user-token': await issuer.sign({ nonce: 1 }), 'flyball-user': 'alice' };
+    expect(await statusOf(again)).toBe(429);
+  });
+
+  it('sees its own limits', async () => {
+    await start();
+    const token = await issuer.sign();
+    await ask({ 'flyball-user-token': token });
+    const view = await readLimits(governed, { 'flyball-user-token': token });
+    expect(view).toMatchObject({ userVerified: true, limits: [{ key: { user: 'alice' }, remaining: 1 }] });
+    const claimed = await readLimits(governed, { 'flyball-user': 'alice' });
+    expect(claimed).toMatchObject({
+      userVerified: false,
+      limits: [{ key: { user: 'alice' }, remaining: 2 }],
+    });
+    const bad = await fetch(`${governed.url}/v1/limits`, { headers: { 'flyball-user-token': 'x' } });
+    expect([bad.status, bad.headers.get('flyball-reason')]).toEqual([401, 'IDENTITY_INVALID']);
+  });
+});
+
+describe('a user token', () => {
+  it.each<[string, () => Promise<Record<string, string>>, string]>([
+    ['is bad', async () => ({ 'flyball-user-token': 'not-ours' }), 'is no JSON Web Token that can be read.'],
+    ['has expired', async () => ({ 'flyball-user-token': await issuer.sign({ exp: 1 }) }), 'has expired.'],
+    [
+      'contradicts the header beside it',
+      async () => ({ 'flyball-user-token': await issuer.sign(), 'flyball-user': 'bob' }),
+      'names another user than the user token.',
+    ],
+  ])('that %s is rejected, never ignored, and reaches no upstream', async (_, headers, reason) => {
+    await start();
+    const sent = await headers();
+    const answer = await ask(sent);
+    expect([answer.status, answer.headers.get('flyball-reason')]).toEqual([401, 'IDENTITY_INVALID']);
+    expect(answer.text).toContain(reason);
+    expect(answer.text).not.toContain(sent['flyball-user-token']);
+    expect(governed.provider.meter.total().calls).toBe(0);
+  });
+
+  it('is rejected where no keys are set', async () => {
+    governed = await startGoverned({ policies: policyOf([PER_USER]) });
+    const answer = await ask({ 'flyball-user-token': await issuer.sign() });
+    expect(answer.status).toBe(401);
+    expect(answer.text).toContain('User tokens cannot be verified here: set --user-keys.');
+  });
+
+  it.each(['flyball-user-token', 'x-user-jwt'])('in the header %s is not forwarded', async (header) => {
+    const upstream = await createScriptedUpstream();
+    await start({ settings: { userTokenHeader: header, upstreams: everyUpstream(upstream) } });
+    const token = await issuer.sign();
+    const answer = fetch(`${governed.url}/upstream/raw/tool`, {
+      headers: { [header]: token, 'x-other': 'kept' },
+    });
+    const call = await upstream.next();
+    await call.write('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok');
+    expect((await answer).status).toBe(200);
+    expect(call.headers.map(([name]) => name)).toContain('x-other');
+    expect(JSON.stringify(call.headers)).not.toContain(token);
+    await upstream.close();
+  });
+
+  it('of a caller that leaves while it is verified leaves nothing behind', async () => {
+    await start();
+    const gone = Array.from({ length: 20 }, async (_, n) => {
+      const token = await issuer.sign({ sub: `u${n}` });
+      const abort = new AbortController();
+      const answer = fetch(`${governed.openaiBaseUrl}/chat/completions`, {
+        method: 'POST',
+        headers: { 'flyball-user-token': token },
+        body: JSON.stringify(chatBody({})),
+        signal: abort.signal,
+      });
+      setImmediate(() => abort.abort());
+      return answer.then(
+        () => 'answered',
+        () => 'left',
+      );
+    });
+    await Promise.all(gone);
+    expect((await ask({ 'flyball-user-token': await issuer.sign() })).status).toBe(200);
+    await until(
+      () => governed.sidecar.openCalls,
+      (open) => open === 0,
+    );
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  });
+});
+
+describe('the user that a process is started for', () => {
+  it('is verified for calls that name none, and another one than an unverified user of the same name', async () => {
+    // The workload of the tests has no user: the settings of the process say it in `flyball run`.
+    await start({ workload: { user: 'alice' } });
+    const own = await ask({});
+    expect((await readRecord(governed, own)).decision).toMatchObject({ user: 'alice', userVerified: true });
+    const claimed = await ask({ 'flyball-user': 'alice' });
+    expect((await readRecord(governed, claimed)).decision).toMatchObject({ userVerified: false });
+    expect(await readLimits(governed)).toMatchObject({ userVerified: true, limits: [{ remaining: 1 }] });
+  });
+});

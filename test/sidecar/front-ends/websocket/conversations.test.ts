@@ -1,0 +1,119 @@
+// What needs the whole conversation or the tool calls of an answer, although the agent sends only what is new.
+
+import { describe, expect, it } from 'vitest';
+import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
+import { Conversations } from '../../../../sidecar/front-ends/websocket/responses/conversations.ts';
+import { policyOf } from '../../governed.ts';
+import { PERSON, payments, personAt } from '../../steps/approvals/world.ts';
+import { watching } from '../../steps/runaways/loops.ts';
+import { CREATE, connect, type Event, startWorld, TOKENS } from './world.ts';
+
+const UNSTORED = { ...CREATE, store: false };
+const RESTRICTED = policyOf([TOKENS], '  restrictedTools: [delete_file]\n');
+const DELETE = call('delete_file', { path: 'a' });
+
+/** The next event of an agent that has run the tools of this response. */
+function nextEvent({ response }: Event, more: object = {}): object {
+  const results = response.output
+    .filter(({ type }: Event) => type === 'function_call')
+    .map(({ call_id }: Event) => ({ type: 'function_call_output', call_id, output: 'no new output' }));
+  const input = results.length > 0 ? results : 'And now?';
+  return { ...UNSTORED, previous_response_id: response.id, input, ...more };
+}
+
+describe.each([
+  ['with encrypted reasoning', { include: ['reasoning.encrypted_content'] }],
+  ['in a named lane', { stream_id: 'main' }],
+])('a restricted tool call %s', (_name, more) => {
+  it.each([
+    ['alone', [think('Hm.'), DELETE]],
+    ['beside another', [DELETE, call('read_file', { path: 'a' })]],
+  ])('%s never reaches the agent, and the model learns why in every later turn', async (_how, answer) => {
+    const world = await startWorld({
+      policies: RESTRICTED,
+      provider: { script: inTurn(answer, [say('Done.')]) },
+    });
+    const agent = await connect(world);
+    let last = await agent.ask({ ...UNSTORED, ...more });
+    for (let turn = 0; turn < 2; turn++) last = await agent.ask(nextEvent(last, more));
+    expect(last.type).toBe('response.completed');
+    expect(agent.texts.join()).not.toContain('"name":"delete_file"');
+    expect(new Set(agent.texts.map((text) => JSON.parse(text).stream_id)).size).toBe(1);
+    expect(world.provider.problems()).toEqual([]);
+    for (const { conversation } of world.provider.exchanges.slice(1))
+      expect(
+        conversation.entries.filter((entry) => JSON.stringify(entry).includes('was not run:')),
+      ).toHaveLength(1);
+  });
+});
+
+describe('on a socket', () => {
+  it('an allowed tool call passes byte for byte, and a later rule withholds the next', async () => {
+    const policies = policyOf([TOKENS], '  restrictedTools: [send_mail]\n');
+    const world = await startWorld({
+      policies,
+      provider: { script: inTurn([DELETE], [DELETE], [say('Done.')]) },
+    });
+    const agent = await connect(world);
+    const first = await agent.ask(UNSTORED);
+    expect(agent.texts).toEqual(world.sockets.sent);
+    world.change(RESTRICTED);
+    const { response } = await agent.ask(nextEvent(first));
+    expect(response.output.map(({ type }: Event) => type)).toEqual(['message', 'message']);
+    expect(world.provider.problems()).toEqual([]);
+  });
+
+  it.each([
+    [true, 'function_call'],
+    [false, 'message'],
+  ])('a tool call waits for a person, whose answer counts: %s', async (isYes, type) => {
+    const script = inTurn([call('make_payment', { amount: 500 })], [say('Done.')]);
+    const world = await startWorld({ policies: payments(), provider: { script }, parts: PERSON });
+    const agent = await connect(world, undefined, { 'x-stainless-timeout': '600' });
+    agent.send(UNSTORED);
+    await personAt(world.url).next();
+    expect(agent.texts.join()).not.toContain('make_payment');
+    await personAt(world.url).answerNext(isYes);
+    expect((await agent.last()).response.output[0].type).toBe(type);
+  });
+
+  it('a budget switches to its cheaper model, which gets the whole conversation', async () => {
+    const cheaper = 'cheaperModels: [{fromSpentPercent: 1, replace: gpt-5, with: gpt-5-mini}]';
+    const policies = policyOf([`{name: all, unit: USD, budget: {limit: "1.00", period: Total}, ${cheaper}}`]);
+    const world = await startWorld({ policies, provider: { behaviour: { outputTokens: 1_500 } } });
+    const agent = await connect(world);
+    const first = await agent.ask({ ...UNSTORED, model: 'gpt-5' });
+    const second = await agent.ask(nextEvent(first, { model: 'gpt-5' }));
+    expect([first.response.model, second.response.model]).toEqual(['gpt-5', 'gpt-5-mini']);
+    const sent = JSON.parse(world.sockets.received[1] ?? '');
+    expect(sent).toMatchObject({ previous_response_id: null, input: { length: 3 } });
+  });
+
+  it('a loop is recognized as a runaway', async () => {
+    const script = inTurn([call('process_log', { pid: 7 })]);
+    const world = await startWorld({ policies: watching('Alert'), provider: { script } });
+    const agent = await connect(world);
+    let last = await agent.ask(UNSTORED);
+    for (let turn = 0; turn < 40 && world.runaways.length === 0; turn++)
+      last = await agent.ask(nextEvent(last));
+    expect(world.runaways.join()).toContain('learned nothing new in 8 calls');
+  });
+
+  it('the mock, like the provider, has only the latest response that is not stored', async () => {
+    const world = await startWorld();
+    const agent = await connect(world.provider, '/v1/responses');
+    const first = await agent.ask(UNSTORED);
+    await agent.ask(nextEvent(first));
+    expect((await agent.ask(nextEvent(first))).error.code).toBe('previous_response_not_found');
+  });
+});
+
+describe('the kept conversations', () => {
+  it('stay within their bounds: the least recently continued goes first', () => {
+    const conversations = new Conversations(60, 100);
+    const lanes = [{}, {}, {}, {}];
+    for (const [at, bytes] of [40, 40, 40, 61].entries())
+      conversations.keep(lanes[at] ?? {}, { id: '', items: Buffer.alloc(bytes), root: 'null', model: '' });
+    expect(lanes.map((lane) => conversations.of(lane) !== undefined)).toEqual([false, true, true, false]);
+  });
+});

@@ -1,0 +1,206 @@
+// Voice sessions: realtime by its responses, and the others as a whole.
+
+import { once } from 'node:events';
+import { describe, expect, it } from 'vitest';
+import { policyOf } from '../../governed.ts';
+import { PERSON, payments, personAt, untilParked } from '../../steps/approvals/world.ts';
+import { until } from '../../until.ts';
+import { readUsed, untilHeld, untilNothingOpen } from '../http/books.ts';
+import { END_OF_SPEECH, ENDLESS, RESPONSE_MICROS } from './mock-realtime.ts';
+import { connect, DOLLARS, refusalOf, startWorld, TOKENS } from './world.ts';
+
+const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
+const CREATE = { type: 'response.create', event_id: 'mine' };
+const SPEAK = { type: 'input_audio_buffer.append', audio: END_OF_SPEECH };
+const ONCE = '{name: once, unit: Requests, budget: {limit: 1, period: Total}}';
+const CALLS = '{name: calls, unit: Requests, budget: {limit: 100, period: Total}}';
+
+const RESTRICTED = policyOf([CALLS], '  restrictedTools: [delete_file]\n');
+
+const calling = (tools: string) => ({ ...CREATE, response: { instructions: `call ${tools}` } });
+
+const transcribing = (model: string) => ({
+  type: 'session.update',
+  session: { audio: { input: { transcription: { model } } } },
+});
+
+describe('a realtime response', () => {
+  it.each([
+    ['that the agent asks for', CREATE],
+    ['that voice detection starts', SPEAK],
+  ])('%s is charged its text and audio tokens at their prices', async (_how, event) => {
+    const world = await startWorld();
+    const agent = await connect(world, REALTIME);
+    for (let turn = 0; turn < 2; turn++) expect((await agent.ask(event)).type).toBe('response.done');
+    await untilNothingOpen(world);
+    expect(await readUsed(world)).toMatchObject({ dollars: 2 * RESPONSE_MICROS });
+    expect(world.sidecar.usage()).toMatchObject([
+      { subject: 'gpt-realtime', admitted: 2, inputTokens: 2_000, outputTokens: 1_000 },
+    ]);
+    expect(world.sockets.received).toEqual([JSON.stringify(event), JSON.stringify(event)]);
+  });
+
+  it('that is denied is not sent, and the session goes on', async () => {
+    const world = await startWorld({ policies: policyOf([ONCE]) });
+    const agent = await connect(world, REALTIME);
+    await agent.ask(CREATE);
+    expect((await agent.ask(CREATE)).error).toMatchObject({ code: 'insufficient_quota', event_id: 'mine' });
+    agent.send({ type: 'session.update', session: {} });
+    await agent.upTo(/session.updated/);
+    expect(world.sockets.realtime.responses).toBe(1);
+  });
+
+  it('that voice detection starts beyond a budget ends the session, and no other opens', async () => {
+    const world = await startWorld({ policies: policyOf([ONCE, TOKENS]) });
+    const agent = await connect(world, REALTIME);
+    await agent.ask(SPEAK);
+    await untilNothingOpen(world);
+    const before = (await readUsed(world)).tokens ?? 0;
+    expect((await agent.ask(SPEAK)).error.code).toBe('insufficient_quota');
+    expect((await agent.closed)[0]).toBe(1008);
+    expect(agent.texts.join()).not.toContain('resp_2');
+    expect((await readUsed(world)).tokens).toBeGreaterThan(before);
+    expect(await refusalOf(world, REALTIME)).toMatchObject({ status: 429, reason: 'BUDGET_EXHAUSTED' });
+  });
+
+  it.each([CREATE, SPEAK])('waits for a slot: $type', async (event) => {
+    const slot = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
+    const world = await startWorld({ policies: policyOf([slot]) });
+    const [first, second] = [await connect(world, REALTIME), await connect(world, REALTIME)];
+    first.send({ ...CREATE, response: { instructions: ENDLESS } });
+    await first.upTo(/response.created/);
+    second.send(event);
+    await untilHeld(world, 1);
+    expect(second.texts.join()).not.toContain('response.');
+    first.send({ type: 'response.cancel' });
+    expect((await second.last()).type).toBe('response.done');
+  });
+
+  it('that the provider rejects costs no tokens, and a stop interrupts the running one', async () => {
+    const world = await startWorld();
+    const agent = await connect(world, REALTIME);
+    agent.send({ ...CREATE, response: { instructions: ENDLESS } });
+    expect((await agent.ask(CREATE)).error.code).toBe('conversation_already_has_active_response');
+    await until(
+      () => world.sidecar.openCalls,
+      (open) => open === 1,
+    );
+    world.change(policyOf([TOKENS, DOLLARS], '  stops: [{allCalls: true, reason: it loops}]\n'));
+    expect((await agent.last()).error.flyball.reason).toBe('INTERRUPTED');
+    expect((await agent.closed)[0]).toBe(1008);
+    await untilNothingOpen(world);
+    expect(world.sidecar.usage()[0]?.outputTokens).toBeLessThan(50);
+  });
+
+  it('is charged its transcription too, at the price of that model', async () => {
+    const world = await startWorld();
+    const agent = await connect(world, REALTIME);
+    agent.send(transcribing('gpt-4o-transcribe'));
+    await agent.ask(SPEAK);
+    await untilNothingOpen(world);
+    expect((await readUsed(world)).dollars).toBe(RESPONSE_MICROS + 50 * 6 + 10 * 10);
+  });
+});
+
+describe('a tool call in a realtime response', () => {
+  it('that is restricted never reaches the agent, and the model goes on with the error', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    const agent = await connect(world, REALTIME);
+    expect((await agent.ask(calling('delete_file'))).response.output).toEqual([]);
+    expect((await agent.last()).response).toMatchObject({ id: 'resp_2', status: 'completed' });
+    expect(agent.texts.join()).not.toContain('delete_file');
+    expect(JSON.parse(world.sockets.received[1] ?? '').item).toMatchObject({
+      type: 'function_call_output',
+      call_id: 'call_delete_file',
+      output: expect.stringContaining('TOOL_RESTRICTED'),
+    });
+  });
+
+  it('that is allowed passes beside a restricted one, and the agent starts the next response', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    const agent = await connect(world, REALTIME);
+    expect((await agent.ask(calling('delete_file read_file'))).response.output).toMatchObject([
+      { name: 'read_file' },
+    ]);
+    expect(agent.texts.filter((text) => text.includes('read_file'))).toHaveLength(6);
+    expect((await agent.ask(CREATE)).error.code).toBe('missing_tool_output');
+    expect(world.sockets.realtime.responses).toBe(1);
+  });
+
+  it('waits for a person, and an agent that leaves meanwhile leaves nothing behind', async () => {
+    const world = await startWorld({ policies: payments(), parts: PERSON });
+    const patient = { 'x-stainless-timeout': '600' };
+    const agent = await connect(world, REALTIME, patient);
+    agent.send(calling('make_payment'));
+    await untilParked(world, 1);
+    expect(agent.texts.join()).not.toContain('make_payment');
+    await personAt(world.url).answerNext(true);
+    expect((await agent.last()).response.output).toMatchObject([{ name: 'make_payment' }]);
+    const leaving = await connect(world, REALTIME, patient);
+    leaving.send(calling('make_payment'));
+    await untilParked(world, 1);
+    leaving.socket.terminate();
+    await untilParked(world, 0);
+  });
+});
+
+describe('a realtime session', () => {
+  it.each([
+    ['a model without a price', DOLLARS, 'model=unheard-of', 'MODEL_WITHOUT_PRICE'],
+    ['a model without a price for audio', DOLLARS, 'model=gpt-5', 'ROUTE_NOT_METERED'],
+    ['transcription alone', TOKENS, 'intent=transcription', 'ROUTE_NOT_METERED'],
+    ['a call that takes another way', TOKENS, 'call_id=rtc_1&model=gpt-realtime', 'ROUTE_NOT_METERED'],
+    [
+      'a strict limit',
+      TOKENS.replace('budget', 'reserve: Strict, budget'),
+      'model=gpt-realtime',
+      'COST_NOT_BOUNDED',
+    ],
+  ])('does not open for %s', async (_what, limit, query, reason) => {
+    const world = await startWorld({ policies: policyOf([limit]) });
+    expect(await refusalOf(world, `/openai/v1/realtime?${query}`)).toMatchObject({ status: 403, reason });
+    expect(world.sockets.handshakes).toEqual([]);
+  });
+
+  it('ends when it turns on a transcription that has no price', async () => {
+    const agent = await connect(await startWorld(), REALTIME);
+    expect((await agent.ask(transcribing('unheard-of'))).error.flyball.reason).toBe('MODEL_WITHOUT_PRICE');
+  });
+
+  it('ends if the provider would run tools under a rule on tools', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    world.sockets.serve = (socket) => socket.send('{"type":"mcp_list_tools.in_progress"}');
+    const agent = await connect(world, REALTIME);
+    expect((await agent.last()).error.flyball.reason).toBe('UPGRADE_NOT_FORWARDED');
+    expect((await agent.closed)[0]).toBe(1008);
+  });
+
+  it('that the provider refuses gets the answer of the provider', async () => {
+    expect(await refusalOf(await startWorld(), REALTIME, {})).toMatchObject({ status: 401, body: 'no key' });
+  });
+});
+
+describe('Gemini Live', () => {
+  const Live = '/gemini/ws/google.ai.generativelanguage.v1beta.GenerativeService.BidiGenerateContent';
+
+  it('ends when a rule on tools appears, and no other session opens', async () => {
+    const world = await startWorld({ policies: policyOf([CALLS]) });
+    const agent = await connect(world, Live);
+    world.change(RESTRICTED);
+    agent.send({ setup: {} });
+    expect(await agent.closed).toEqual([1008, expect.stringContaining('A rule on tools')]);
+    expect((await refusalOf(world, Live)).status).toBe(426);
+  });
+
+  it('passes as one request, until a limit on tokens appears', async () => {
+    const world = await startWorld({ policies: policyOf([CALLS]) });
+    const agent = await connect(world, Live);
+    agent.socket.send(Buffer.from([0, 255]));
+    expect(await once(agent.socket, 'message')).toEqual([Buffer.from([0, 255]), true]);
+    expect(await readUsed(world)).toEqual({ calls: 1 });
+    world.change(policyOf([CALLS, TOKENS]));
+    expect((await agent.closed)[0]).toBe(1008);
+    await untilNothingOpen(world);
+    expect(await refusalOf(world, Live)).toMatchObject({ status: 403, reason: 'ROUTE_NOT_METERED' });
+  });
+});

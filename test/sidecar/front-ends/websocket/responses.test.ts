@@ -1,0 +1,330 @@
+// Responses over WebSocket: each response.create is a call like the POST.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ControlWorld } from '../../../operator/control-world.ts';
+import { readiness } from '../../control/controlled.ts';
+import { policyOf } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { readGauges, readUsed, untilHeld, untilNothingOpen } from '../http/books.ts';
+import { CREATE, connect, DOLLARS, RESPONSES, startWorld, TOKENS } from './world.ts';
+
+const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
+const STALLS = { 'x-provider-fault': 'stall:4' };
+
+describe('a response.create', () => {
+  it('and its events pass byte for byte, also when it continues a response', async () => {
+    const world = await startWorld();
+    const agent = await connect(world);
+    const first = '{ "model":"gpt-5-mini",\n"input":"gr\\u00fcß",  "type":"response.create","store":false}';
+    agent.socket.send(first);
+    const { id } = (await agent.last()).response;
+    const second = `{"type":"response.create", "model":"gpt-5-mini","previous_response_id": "${id}","input":"on"}`;
+    agent.socket.send(second);
+    expect((await agent.last()).type).toBe('response.completed');
+    expect(world.sockets.received).toEqual([first, second]);
+    expect(agent.texts).toEqual(world.sockets.sent);
+  });
+
+  it('is charged what the provider bills', async () => {
+    const world = await startWorld({ provider: { behaviour: { cacheReadTokens: 2, outputTokens: 40 } } });
+    const agent = await connect(world);
+    const { response } = await agent.ask();
+    await agent.ask({ ...CREATE, previous_response_id: response.id });
+    await agent.ask({ ...CREATE, max_output_tokens: 16 });
+    await untilNothingOpen(world);
+    const billed = world.provider.meter.total();
+    const [row] = world.sidecar.usage();
+    expect(row).toMatchObject({
+      upstream: 'openai',
+      subject: 'gpt-5-mini',
+      admitted: 3,
+      outputTokens: 96,
+      inputTokens: billed.inputTokens + billed.cacheReadTokens,
+    });
+    // The sidecar rounds each call up, the mock only the sum.
+    expect((await readUsed(world)).dollars).toBeGreaterThanOrEqual(billed.costMicros);
+    expect((await readUsed(world)).dollars).toBeLessThan(billed.costMicros + 3);
+  });
+
+  it('of an unknown model is marked as guessed', async () => {
+    const world = await startWorld();
+    await (await connect(world)).ask({ ...CREATE, model: 'gpt-99' });
+    await untilNothingOpen(world);
+    const [row] = world.sidecar.usage();
+    expect(row?.guessedMicros).toBeGreaterThan(0);
+    expect(row?.guessedMicros).toBe(row?.spendMicros);
+  });
+
+  it('is made by the agent of the path and the user of the handshake or the event', async () => {
+    const limit = '{name: once, per: [agent, user], unit: Requests, budget: {limit: 1, period: Total}}';
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const ann = await connect(world, `/@coder${RESPONSES}`, { 'flyball-user': 'ann' });
+    const other = await connect(world, `/@coder${RESPONSES}`);
+    const types = [
+      await ann.ask(),
+      await other.ask({ ...CREATE, safety_identifier: 'bob' }),
+      await other.ask({ ...CREATE, safety_identifier: 'ann' }),
+    ].map(({ type }) => type);
+    expect(types).toEqual(['response.completed', 'response.completed', 'error']);
+    expect(world.sidecar.usage()[0]?.agent).toBe('coder');
+    expect(world.sockets.handshakes[0]?.headers).not.toHaveProperty('flyball-user');
+  });
+
+  it('is held until a slot is free, and an agent that leaves frees its slot', async () => {
+    const world = await startWorld({ policies: policyOf([SLOT]) });
+    const [first, second] = [await connect(world, RESPONSES, STALLS), await connect(world)];
+    first.send(CREATE);
+    await first.upTo(/created/);
+    second.send(CREATE);
+    await untilHeld(world, 1);
+    expect(world.sockets.received).toHaveLength(1);
+    first.socket.terminate();
+    expect((await second.last()).type).toBe('response.completed');
+    await world.provider.meter.idle();
+    expect(world.provider.meter.total()).toMatchObject({ cut: 1, completed: 1 });
+  });
+
+  it('gets the output cap of a strict limit, and still sends only what is new', async () => {
+    const limit = '{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}';
+    const world = await startWorld({
+      policies: policyOf([limit]),
+      provider: { behaviour: ({ arrival }) => ({ outputTokens: arrival.number === 1 ? 100 : 5_000 }) },
+    });
+    const agent = await connect(world);
+    const { id } = (await agent.ask()).response;
+    await agent.ask({ ...CREATE, previous_response_id: id, input: [{ role: 'user', content: 'on' }] });
+    expect(JSON.parse(world.sockets.received[1] ?? '')).toEqual({
+      ...CREATE,
+      previous_response_id: id,
+      max_output_tokens: 900,
+      input: [{ role: 'user', content: 'on' }],
+    });
+    expect(world.provider.meter.total().outputTokens).toBe(1_000);
+  });
+
+  it('is charged its output while it runs', async () => {
+    const limit = '{name: output, unit: OutputTokens, budget: {limit: 1M, period: Total}}';
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'word '.repeat(40_000) });
+    world.sockets.serve = (socket) => socket.on('message', () => socket.send(delta));
+    (await connect(world)).send(CREATE);
+    await until(
+      () => readUsed(world),
+      ({ output = 0 }) => output > 30_000,
+    );
+    expect(world.sidecar.openCalls).toBe(1);
+  });
+
+  it('counts in a limit that two sidecars share', async () => {
+    const plane = new ControlWorld();
+    onTestFinished(() => plane.close());
+    const { address } = await plane.start(
+      policyOf(['{name: calls, unit: Requests, budget: {limit: 3, period: Total}}']),
+    );
+    const settings = { control: { addresses: [address], isEncrypted: false } };
+    const types: string[] = [];
+    for (const pod of ['one', 'two']) {
+      const world = await startWorld({ policies: undefined, settings, workload: { pod } });
+      await until(
+        () => readiness(world),
+        ({ status }) => status === 200,
+      );
+      const agent = await connect(world);
+      for (let count = 0; count < 2; count++) types.push((await agent.ask()).type);
+    }
+    expect(types).toEqual([...Array(3).fill('response.completed'), 'error']);
+  });
+
+  it('runs beside those of other lanes, and after those of its own', async () => {
+    const world = await startWorld({ provider: { behaviour: { eventDelayMs: 1 } } });
+    const agent = await connect(world);
+    for (const [stream_id, max_output_tokens] of [
+      ['a', 16],
+      ['a', 17],
+      ['b', 18],
+    ] as const)
+      agent.send({ ...CREATE, stream_id, max_output_tokens });
+    for (let count = 0; count < 3; count++) await agent.last();
+    expect(world.sockets.received.map((text) => JSON.parse(text).max_output_tokens)).toEqual([16, 18, 17]);
+    expect(agent.texts).toEqual(world.sockets.sent);
+    await untilNothingOpen(world);
+    expect(world.sidecar.usage()[0]?.outputTokens).toBe(world.provider.meter.total().outputTokens);
+  });
+});
+
+describe('a warm-up', () => {
+  const Calls = '{name: calls, unit: Requests, budget: {limit: 1, period: Total}}';
+
+  it.each([
+    ['of Codex is sent and charged under a limit on tokens', 'codex_exec/0.177.3', TOKENS, 1],
+    ['of Codex leaves a limit on requests to the real call', 'codex_exec/0.177.3', Calls, 0],
+    ['of another agent is a request', 'OpenAI/Python', Calls, 1],
+  ])('%s', async (_rule, client, limit, sent) => {
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const agent = await connect(world, RESPONSES, { 'user-agent': client });
+    await agent.ask({ ...CREATE, generate: false });
+    await untilNothingOpen(world);
+    expect([world.sockets.received.length, world.sidecar.usage()[0]?.admitted ?? 0]).toEqual([sent, sent]);
+  });
+});
+
+describe('a denial', () => {
+  it('is an error event with status, headers and lane, and the socket stays usable', async () => {
+    const limit =
+      '{name: mini, unit: Requests, match: {models: [gpt-5-mini]}, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}';
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const agent = await connect(world);
+    await agent.ask();
+    const denied = await agent.ask({ ...CREATE, stream_id: 'a' });
+    expect(denied).toMatchObject({
+      type: 'error',
+      status: 429,
+      stream_id: 'a',
+      error: { code: 'rate_limit_exceeded', flyball: { class: 'THROTTLED' }, headers: denied.headers },
+    });
+    expect(Number(denied.headers['retry-after'])).toBeGreaterThan(0);
+    expect((await agent.ask({ ...CREATE, model: 'gpt-5' })).type).toBe('response.completed');
+    expect(world.sockets.received).toHaveLength(2);
+  });
+
+  it('has the forms after which Codex waits, or stops at once', async () => {
+    const limits = [
+      '{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}',
+      '{name: never, unit: Requests, match: {models: [gpt-5]}, rates: [{limit: 0, window: 1h}]}',
+    ];
+    const world = await startWorld({ policies: policyOf(limits) });
+    const agent = await connect(world, RESPONSES, { 'user-agent': 'codex_exec/0.177.3' });
+    await agent.ask();
+    expect((await agent.ask()).response).toMatchObject({
+      status: 'failed',
+      error: { code: 'rate_limit_exceeded', message: expect.stringMatching(/try again in [\d.]+s/) },
+    });
+    expect(await agent.ask({ ...CREATE, model: 'gpt-5' })).toMatchObject({ status: 400 });
+  });
+
+  it('of the provider passes as it is, and costs no tokens', async () => {
+    const world = await startWorld({ provider: { behaviour: { status: 429 } } });
+    const agent = await connect(world);
+    expect((await agent.ask()).status).toBe(429);
+    expect(agent.texts).toEqual(world.sockets.sent);
+    await untilNothingOpen(world);
+    expect((await readUsed(world)).tokens).toBe(0);
+  });
+
+  it.each([
+    'no JSON',
+    '{"type":"response.interrupt","type":"response.create","model":"gpt-5"}',
+    '{"type":"response.interrupt","Type":"response.create","model":"gpt-5"}',
+    '{"type":"response.append"}',
+  ])('answers an event that cannot be governed: %s', async (text) => {
+    const world = await startWorld();
+    const agent = await connect(world);
+    agent.socket.send(text);
+    expect(await agent.last()).toMatchObject({ status: 400, error: { flyball: { class: 'INVALID' } } });
+    await agent.ask();
+    expect(world.sockets.received).toHaveLength(1);
+  });
+
+  it('of steering returns the input, as the provider does', async () => {
+    const agent = await connect(await startWorld());
+    const steer = { previous_response_id: 'resp_1', input: 'Stop.' };
+    expect(await agent.ask({ type: 'response.steer', ...steer })).toMatchObject({
+      steer,
+      error: { code: 'steering_not_supported' },
+    });
+  });
+});
+
+describe('a socket ends', () => {
+  it('with an error and a closed upstream when a stop interrupts its call', async () => {
+    const world = await startWorld();
+    const agent = await connect(world, RESPONSES, STALLS);
+    agent.send(CREATE);
+    await agent.upTo(/created/);
+    world.change(policyOf([TOKENS, DOLLARS], '  stops: [{allCalls: true, reason: it loops}]\n'));
+    expect(await agent.last()).toMatchObject({ status: 403, error: { flyball: { reason: 'INTERRUPTED' } } });
+    await agent.closed;
+    await world.provider.meter.idle();
+    expect(world.provider.meter.total().cut).toBe(1);
+  });
+
+  it('when its upstream breaks off, and the call is charged what was seen', async () => {
+    const world = await startWorld();
+    const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'abort:8' });
+    agent.send(CREATE);
+    expect((await agent.closed)[0]).toBe(1011);
+    await untilNothingOpen(world);
+    expect((await readUsed(world)).tokens).toBeGreaterThan(0);
+  });
+
+  it('after an error when its upstream stays silent', async () => {
+    const world = await startWorld({ settings: { upstreamTimeout: 1_000 } });
+    const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'stall:0' });
+    expect((await agent.ask()).status).toBe(504);
+    await agent.closed;
+  });
+
+  it('with the code and the reason of its upstream', async () => {
+    const world = await startWorld();
+    world.sockets.serve = (socket) => socket.close(4_321, 'an hour is over');
+    expect(await (await connect(world)).closed).toEqual([4_321, 'an hour is over']);
+  });
+
+  it.each([
+    '{"type":"response.output_item.done","item":{}}',
+    '{"item":{},"item":{},"type":"response.output_item.done"}',
+  ])('before output that no call asked for reaches the agent: %s', async (event) => {
+    const world = await startWorld();
+    world.sockets.serve = (socket) => socket.send(event);
+    const agent = await connect(world);
+    expect((await agent.closed)[0]).toBe(1011);
+    expect(agent.texts).toEqual([]);
+  });
+
+  it('with 1009 for a message over --max-body', async () => {
+    const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }));
+    agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
+    expect((await agent.closed)[0]).toBe(1009);
+  });
+
+  it('at shutdown with 1001, after its running call has finished', async () => {
+    const world = await startWorld({
+      provider: { behaviour: { eventDelayMs: 5 } },
+      settings: { grace: 60_000 },
+    });
+    const [idle, busy] = [await connect(world), await connect(world)];
+    busy.send(CREATE);
+    await busy.upTo(/created/);
+    await world.sidecar.close();
+    expect((await busy.last()).type).toBe('response.completed');
+    expect([(await idle.closed)[0], (await busy.closed)[0]]).toEqual([1001, 1001]);
+  });
+});
+
+describe('an agent that does not read', () => {
+  it('stops its upstream, and gets everything later', async () => {
+    const world = await startWorld();
+    const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'a'.repeat(2 ** 20) });
+    const total = 96;
+    let written = 0;
+    world.sockets.serve = (socket) => {
+      const write = (): void =>
+        socket.send(written < total ? delta : '{"type":"response.completed","response":{}}', () => {
+          if (++written <= total) write();
+        });
+      socket.on('message', write);
+    };
+    const agent = await connect(world);
+    agent.socket.pause();
+    agent.send(CREATE);
+    await until(() => written, Boolean);
+    // Each round trip lets the sidecar read on, if it would.
+    for (let turn = 0; turn < 2 * total; turn++) await readGauges(world);
+    expect(written).toBeLessThan(total / 2);
+    agent.socket.resume();
+    await until(
+      () => agent.texts.length,
+      (count) => count === total + 1,
+    );
+  });
+});

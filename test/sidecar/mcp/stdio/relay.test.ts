@@ -1,0 +1,211 @@
+// The relay with a real sidecar, between a client and a server that both keep every byte.
+
+import { PassThrough } from 'node:stream';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { call, inTurn } from '../../../../examples/provider/script/script.ts';
+import { Relay } from '../../../../sidecar/mcp/stdio/relay.ts';
+import { SidecarClient } from '../../../../sidecar/mcp/stdio/sidecar-client.ts';
+import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../../mcp/messages.ts';
+import { ODD_IDS, withId } from '../../../mcp/odd-ids.ts';
+import {
+  readGauges,
+  readMetric,
+  readUsed,
+  untilHeld,
+  untilNothingOpen,
+} from '../../front-ends/http/books.ts';
+import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
+import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
+import { until } from '../../until.ts';
+
+const ONE_SLOT = policyOf(['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}']);
+
+class RecordingPeer {
+  readonly from = new PassThrough();
+  readonly to = new PassThrough().on('data', (data: Buffer) => {
+    this.#received += data;
+  });
+  #received = '';
+
+  say(...lines: readonly string[]): void {
+    this.from.write(`${lines.join('\n')}\n`);
+  }
+
+  /** All that it has received, once this is in it. */
+  until(text: string): Promise<string> {
+    return until(
+      () => this.#received,
+      (received) => received.includes(text),
+    );
+  }
+}
+
+async function start(
+  policies: string,
+  options: Pick<GovernedOptions, 'provider'> = {},
+  later: readonly string[] = [],
+) {
+  const governed = await startGoverned({ policies, ...options });
+  const [client, server] = [new RecordingPeer(), new RecordingPeer()];
+  const sidecars = [governed.url, ...later].map((url) => new SidecarClient(new URL(url), 'office'));
+  const ended = new Relay({ client, server, sidecars, warn: () => undefined }).run();
+  onTestFinished(async () => {
+    server.from.end();
+    await ended;
+    await governed.close();
+  });
+  return { governed, client, server };
+}
+
+const cancel = (requestId: number): string =>
+  JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
+
+describe('the stdio relay', () => {
+  it('passes what is allowed byte for byte', async () => {
+    const { client, server } = await start(MAIL_POLICY);
+    const asked = [
+      `${rpc('tools/list')}\r`,
+      '',
+      rpcResult({}),
+      ` ${toolCall('é').replace('{}', '{ "n":1.0 }')}`,
+    ];
+    const answered = ['Listening', `${rpcResult({ tools: [{ name: 'é' }] })} \r`, rpc('new/method')];
+    client.say(...asked);
+    expect(await server.until('1.0')).toBe(`${asked.join('\n')}\n`);
+    server.say(...answered);
+    expect(await client.until('new/')).toBe(`${answered.join('\n')}\n`);
+  });
+
+  it('keeps a slot until the response, and lets other messages pass a held call', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    server.say(rpc('elicitation/create'));
+    client.say(toolCall('second', {}, 2), rpc('ping', {}, 3));
+    await untilHeld(governed, 1);
+    expect(await server.until('ping')).not.toContain('second');
+    server.say(rpcResult({ content: [] }));
+    await server.until('second');
+    server.from.end();
+    await untilNothingOpen(governed);
+    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
+  });
+
+  it('frees a slot where the server repeats the id as a string, as clients accept it', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    server.say(rpcResult({ content: [] }, '1'));
+    await untilNothingOpen(governed);
+  });
+
+  it('never sends a call that was cancelled while it was held', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.until('first');
+    client.say(toolCall('second', {}, 2), cancel(2), cancel(1), toolCall('third', {}, 3));
+    expect(await server.until('third')).not.toContain('second');
+    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+  });
+
+  it('lets no row of held calls keep back what follows it', async () => {
+    const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
+    client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
+    await server.until('ping');
+    // At a quarter of a second each, the first holds would be over before the last began.
+    await untilHeld(governed, 70);
+  });
+
+  it('lets no call through inside of another line', async () => {
+    const { client, server } = await start(MAIL_POLICY);
+    const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
+    client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
+    await client.until('cannot be read');
+    expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
+  });
+
+  it('knows a tool by the name of its server too', async () => {
+    const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
+    server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
+    expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
+  });
+
+  it('repeats each id exactly, with a sidecar and without', async () => {
+    const { governed, client } = await start(MAIL_POLICY);
+    const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
+    client.say(batch);
+    await client.until('\n');
+    await governed.sidecar.close();
+    client.say(batch);
+    const ids = (await client.until('unavailable')).matchAll(/"id":(.+?),"result"/g);
+    expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
+  });
+
+  it('tells long ids apart, and frees a slot where the server rounds one', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
+    client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
+    client.say(withId(cancel(1), cancelled), cancel(1));
+    expect(await server.until('"name":"kept"')).not.toContain('"name":"cancelled"');
+    server.say(rpcResult({ content: [] }, Number(kept)));
+    await untilNothingOpen(governed);
+  });
+
+  it('denies calls once the sidecar has gone', async () => {
+    const { governed, client, server } = await start(MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(toolCall('search'), rpc('ping'));
+    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, result: { isError: true } });
+    expect(await server.until('ping')).not.toContain('search');
+  });
+
+  it('denies a call that asks for a task by an error once the sidecar has gone', async () => {
+    const { governed, client } = await start(MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(rpc('tools/call', { name: 'search', task: {} }));
+    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, error: { code: 42_901 } });
+  });
+
+  it('counts no call that the server did not run, unless its id was in use', async () => {
+    const { governed, client, server } = await start(MAIL_POLICY);
+    client.say(`[${toolCall('send_email', OURS, 'a')},${toolCall('send_email', OURS, 'b')}]`);
+    await server.until('"b"');
+    server.say(rpcError(-32_602, 'a'), rpcError(-32_603, 'b'));
+    await client.until('"b"');
+    expect(await readUsed(governed)).toMatchObject({ mails: 1 });
+    client.say(rpc('tools/list', {}, 'c'), toolCall('send_email', { ...OURS, last: true }, 'c'));
+    await server.until('last');
+    server.say(rpcError(-32_602, 'c'));
+    await untilNothingOpen(governed);
+    expect(await readUsed(governed)).toMatchObject({ mails: 2 });
+  });
+
+  it('counts no call that a later sidecar denies', async () => {
+    const later = await startGoverned({ policies: `${ONE_SLOT}  restrictedTools: [send_email]\n` });
+    onTestFinished(() => later.close());
+    const { governed, client } = await start(MAIL_POLICY, {}, [later.url]);
+    client.say(toolCall('send_email', OURS));
+    await client.until('TOOL_RESTRICTED');
+    expect(await readUsed(governed)).toMatchObject({ mails: 0 });
+  });
+
+  it('counts a call once that the model asked for', async () => {
+    const script = inTurn([call('mcp__office__send_email', OURS)]);
+    const { governed, client, server } = await start(MAIL_POLICY, { provider: { script } });
+    await ask(governed, STREAMED.anthropic);
+    for (const mails of [1, 2]) {
+      client.say(toolCall('send_email', OURS, `mail ${mails}`));
+      await server.until(`mail ${mails}`);
+      expect(await readUsed(governed)).toMatchObject({ mails });
+    }
+  });
+
+  it('leaves every gauge at zero after 500 cancelled calls', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    for (let id = 0; id < 500; id++) client.say(toolCall('search', {}, id), cancel(id));
+    client.from.end();
+    await new Promise((resolve) => server.to.on('end', resolve));
+    await untilNothingOpen(governed);
+    expect(await readMetric(governed, 'flyball_calls_total')).toBeGreaterThan(450);
+  });
+});

@@ -1,0 +1,142 @@
+// What a connection to an address proves.
+
+import { describe, expect, it } from 'vitest';
+import { AddressMatcher, type DnsResolver } from '../../../../sidecar/observe/bypass/address-matcher.ts';
+import { toPodRoutes } from '../../../../sidecar/observe/bypass/destinations.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { defaultSettings } from '../../defaults.ts';
+
+const [SERVICE, INGRESS, CDN] = ['10.96.0.7', '10.96.0.8', '203.0.113.9'];
+
+const ADDRESSES: Readonly<Record<string, string>> = {
+  llm: SERVICE,
+  'llm.models': SERVICE,
+  'llm.models.svc': SERVICE,
+  'llm.models.svc.cluster.local.': SERVICE,
+  'alias.models.svc': INGRESS,
+  'llm.corp.example': INGRESS,
+  'api.openai.com': CDN,
+  'router.example': CDN,
+};
+
+const REVERSE: Readonly<Record<string, string>> = {
+  [SERVICE]: 'llm.models.svc.cluster.local',
+  [INGRESS]: 'nginx.ingress.svc.cluster.local',
+  [CDN]: 'router.example',
+};
+
+function routesOf(configured: Readonly<Record<string, string>>, httpsProxy = '') {
+  const urls = new Map(Object.entries(configured).map(([name, url]) => [name, new URL(url)]));
+  const { upstreams } = openUpstreams(defaultSettings(), PROVIDERS, urls, console);
+  return toPodRoutes([...upstreams.values()], PROVIDERS, { httpsProxy, httpProxy: '', noProxy: '' });
+}
+
+function openBook(
+  configured: Readonly<Record<string, string>>,
+  names: Partial<DnsResolver> = {},
+  proxy = '',
+) {
+  const clock = { atMs: 0, nowMs: () => clock.atMs, wallMs: () => clock.atMs };
+  const asked: string[] = [];
+  const addressesOf = async (host: string): Promise<readonly string[]> => {
+    asked.push(host);
+    if (/^[\d.]+$/.test(host)) return [host];
+    return [ADDRESSES[host] ?? (await Promise.reject(new Error('ENOTFOUND')))];
+  };
+  const nameOf = async (address: string): Promise<string> => REVERSE[address] ?? '';
+  const { destinations } = routesOf(configured, proxy);
+  const book = new AddressMatcher(destinations, { addressesOf, nameOf, ...names }, clock);
+  const judge = async (address: string, port: number): Promise<string> =>
+    (await book.judge([{ address, port }])).map((each) => `${each.certainty} ${each.upstream}`).join();
+  return { judge, asked, clock };
+}
+
+describe('a connection', () => {
+  it.each([
+    [
+      'to a Service that is the upstream',
+      { 'openai.1': 'http://llm.models.svc/v1' },
+      SERVICE,
+      80,
+      'sure openai',
+    ],
+    ['to it by its shortest name', { openai: 'http://llm/v1' }, SERVICE, 80, 'sure openai'],
+    ['to it by name and namespace', { anthropic: 'https://llm.models' }, SERVICE, 443, 'sure anthropic'],
+    ['to it by its whole name', { mail: 'http://llm.models.svc.cluster.local.' }, SERVICE, 80, 'sure mail'],
+    ['to an upstream that is given by address', { openai: `https://${CDN}/v1` }, CDN, 443, 'sure openai'],
+    [
+      'to an upstream on a port of its own',
+      { openai: 'http://llm.corp.example:4000/v1' },
+      INGRESS,
+      4_000,
+      'sure openai',
+    ],
+    ['to an address of Anthropic', {}, '160.79.105.255', 443, 'sure anthropic'],
+    ['to one over IPv6', {}, '2607:6bc0::10', 443, 'sure anthropic'],
+    ['to one beside a gateway', { anthropic: 'http://llm' }, '160.79.104.10', 443, 'sure anthropic'],
+    ['to the CDN in front of OpenAI', {}, CDN, 443, 'hint openai'],
+    ['to it beside a gateway', { openai: 'http://llm/v1' }, CDN, 443, 'hint openai'],
+    ['to a public upstream', { gemini: 'https://router.example' }, CDN, 443, 'hint gemini'],
+    [
+      'to an ingress in front of the upstream',
+      { openai: 'https://llm.corp.example/v1' },
+      INGRESS,
+      443,
+      'hint openai',
+    ],
+    ['to a Service that is an alias', { openai: 'http://alias.models.svc/v1' }, INGRESS, 80, 'hint openai'],
+    [
+      'to a server of which one path is the upstream',
+      { openai: 'http://llm/team/v1' },
+      SERVICE,
+      80,
+      'hint openai',
+    ],
+    ['to another port of the upstream', { openai: 'http://llm/v1' }, SERVICE, 443, ''],
+    ['to the network next to that of Anthropic', {}, '160.79.106.0', 443, ''],
+    ['to a server in the pod', { mail: 'http://127.0.0.1:9000' }, '127.0.0.1', 9_000, ''],
+  ])('%s', async (...[, configured, address, port, judged]) => {
+    expect(await openBook(configured).judge(address, port)).toBe(judged);
+  });
+
+  it('to an HTTP proxy proves nothing, even where that is the upstream too', async () => {
+    const { judge } = openBook({ openai: 'http://llm:3128/v1' }, {}, 'llm:3128');
+    expect(await judge(SERVICE, 3_128)).toBe('');
+  });
+
+  it('to an address that the upstream has left is a hint for ten minutes', async () => {
+    let address = SERVICE;
+    const { judge, clock } = openBook(
+      { mail: 'http://mail.example:9000' },
+      { addressesOf: async () => [address] },
+    );
+    const judged = [await judge(SERVICE, 9_000)];
+    address = INGRESS;
+    for (clock.atMs of [30_000, 600_001]) judged.push(await judge(SERVICE, 9_000));
+    expect(judged).toEqual(['sure mail', 'hint mail', '']);
+  });
+});
+
+describe('DNS', () => {
+  it('is asked only for upstreams at the port of a connection, and once in 30 s', async () => {
+    const { judge, asked } = openBook({ openai: 'http://llm/v1', 'openai.1': 'http://llm/v1' });
+    await judge(CDN, 5_432);
+    expect(asked).toEqual([]);
+    await judge(CDN, 80);
+    await judge(CDN, 80);
+    expect(asked).toEqual(['llm']);
+  });
+
+  it('that never answers holds up one lookup, and no judgement', async () => {
+    let lookups = 0;
+    const { judge } = openBook({}, { addressesOf: () => new Promise(() => lookups++) });
+    const judged = await Promise.all([judge('160.79.104.10', 443), judge(CDN, 443)]);
+    expect([judged, lookups]).toEqual([['sure anthropic', ''], 1]);
+  });
+});
+
+it('a gateway and an HTTP proxy inside the pod carry calls of the sidecar, and a tool server does not', () => {
+  const configured = { anthropic: 'http://localhost:4000', mail: 'http://127.0.0.1:9000' };
+  expect(routesOf(configured, 'socks5h://[::1]:1080').proxyPorts).toEqual([1_080, 4_000]);
+});

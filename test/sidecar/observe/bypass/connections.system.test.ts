@@ -1,0 +1,158 @@
+// Whose a connection is, on a real kernel: each pod is a network namespace, and its processes are of different users.
+
+import { chmodSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { type Machine, Network } from '../../../faults/network.ts';
+import { createFolder } from '../../../folder.ts';
+import { type PodProcess, redirect, runOn, startProcess } from './pod.ts';
+
+const [SIDECAR, AGENT, PROXY] = [15_580, 1_000, 1_337];
+const [PORT, QUIET_PORT] = [8_000, 8_002];
+
+const state = createFolder();
+let network: Network;
+let outside: Machine;
+let provider: PodProcess;
+
+beforeAll(async () => {
+  chmodSync(state.path, 0o777);
+  network = new Network();
+  outside = network.add();
+  provider = await startProcess(outside, 0);
+  await provider.do('listen', PORT);
+  await provider.do('listen', PORT + 1);
+  await provider.do('listenQuietly', QUIET_PORT);
+});
+
+afterAll(async () => {
+  await provider?.kill();
+  network?.remove();
+  state.remove();
+});
+
+/** A new pod, whose sidecar has started. */
+async function startPod(upstream = `http://${outside.address}:${PORT}/v1`, machine = network.add()) {
+  const start = async (uid: number, role?: 'sidecar'): Promise<PodProcess> => {
+    const started = await startProcess(machine, uid, role);
+    onTestFinished(started.kill);
+    return started;
+  };
+  const startSidecar = async (): Promise<PodProcess> => {
+    const sidecar = await start(SIDECAR, 'sidecar');
+    await sidecar.do('watch', upstream, state.path);
+    return sidecar;
+  };
+  return { machine, start, startSidecar, sidecar: await startSidecar() };
+}
+
+const sure = (): readonly string[] => [`sure openai ${outside.address}:${PORT}`];
+
+/** How many connections to the provider only the kernel has. */
+function countClosed(machine: Machine, port = PORT): number {
+  const toProvider = new RegExp(`:${port.toString(16).toUpperCase()} 0[456] `, 'g');
+  return runOn(machine, 'cat', '/proc/net/tcp').match(toProvider)?.length ?? 0;
+}
+
+describe('an agent that goes past its sidecar is seen', () => {
+  it.each([
+    ['with a connection that is open', AGENT, 'hold', ''],
+    ['with a call that was over before the sidecar looked', AGENT, 'visit', ''],
+    ['on a socket of IPv6 with a mapped address', AGENT, 'hold', '::ffff:'],
+    ['with the user id of the sidecar', SIDECAR, 'hold', ''],
+  ] as const)('%s', async (_, uid, act, prefix) => {
+    const { sidecar, start } = await startPod();
+    await sidecar.do('hold', outside.address, PORT);
+    await (await start(uid)).do(act, prefix + outside.address, PORT);
+    expect(await sidecar.do('scan')).toEqual(sure());
+  });
+
+  it('over IPv6', async () => {
+    const machine = network.add();
+    runOn(outside, 'ip', 'addr', 'add', 'fd00:f1::2/64', 'dev', 'eth0', 'nodad');
+    runOn(machine, 'ip', 'addr', 'add', 'fd00:f1::3/64', 'dev', 'eth0', 'nodad');
+    const { sidecar, start } = await startPod(`http://[fd00:f1:0:0::2]:${PORT}/v1`, machine);
+    await sidecar.do('visit', 'fd00:f1::2', PORT);
+    expect(await sidecar.do('scan')).toEqual([]);
+    await (await start(AGENT)).do('visit', 'fd00:f1::2', PORT);
+    expect(await sidecar.do('scan')).toEqual([`sure openai [fd00:f1::2]:${PORT}`]);
+  });
+});
+
+describe('nothing is seen of', () => {
+  it("the sidecar's own connections, open or closed", async () => {
+    const { sidecar, machine } = await startPod();
+    await sidecar.do('hold', outside.address, PORT);
+    await sidecar.do('visit', outside.address, PORT, 200);
+    expect(await sidecar.do('scan')).toEqual([]);
+    expect(countClosed(machine)).toBeGreaterThan(0);
+  });
+
+  it('one that the sidecar gave up as it began', async () => {
+    const { sidecar, machine } = await startPod(`http://${outside.address}:${QUIET_PORT}/v1`);
+    const abandon = () =>
+      sidecar.do('abandon', outside.address, QUIET_PORT).then(() => countClosed(machine, QUIET_PORT));
+    await expect.poll(abandon, { timeout: 60_000 }).toBeGreaterThan(0);
+    expect(await sidecar.do('scan')).toEqual([]);
+  });
+
+  it('those of a sidecar that ran before in the pod, while new ones of the agent are', async () => {
+    const { sidecar, startSidecar, start, machine } = await startPod();
+    await sidecar.do('visit', outside.address, PORT, 3);
+    await sidecar.do('hold', outside.address, PORT);
+    await sidecar.kill();
+    const next = await startSidecar();
+    expect(await next.do('scan')).toEqual([]);
+    expect(countClosed(machine)).toBeGreaterThanOrEqual(3);
+    await (await start(AGENT)).do('visit', outside.address, PORT, 3);
+    expect(await next.do('scan')).toEqual(sure());
+  });
+
+  it('another port of that machine, and an attempt that a firewall drops', async () => {
+    const { sidecar, start, machine } = await startPod();
+    const agent = await start(AGENT);
+    await agent.do('hold', outside.address, PORT + 1);
+    network.cut(machine, outside);
+    await agent.do('attempt', outside.address, PORT);
+    expect(await sidecar.do('scan')).toEqual([]);
+    expect(runOn(machine, 'cat', '/proc/net/tcp')).toContain(':1F40 02 ');
+  });
+});
+
+describe('in a mesh', () => {
+  it.each([
+    ['of Istio', 15_001, 'visit'],
+    ['of Linkerd', 4_140, 'visit'],
+    ['of unknown make', 7_777, 'hold'],
+  ] as const)('the proxy %s does not count, and the agent does', async (_, port, act) => {
+    const { sidecar, start, machine } = await startPod();
+    const proxy = await start(PROXY);
+    await proxy.do('relay', port, outside.address, PORT);
+    redirect(machine, PORT, { uid: PROXY, port });
+    await sidecar.do(act, outside.address, PORT);
+    await proxy.do('hold', outside.address, PORT);
+    await proxy.do('visit', outside.address, PORT);
+    expect(await sidecar.do('scan')).toEqual([]);
+    await (await start(AGENT)).do('hold', outside.address, PORT);
+    expect(await sidecar.do('scan')).toEqual(sure());
+  });
+
+  it('what a proxy that has ended left behind does not count', async () => {
+    const { sidecar, start } = await startPod();
+    const proxy = await start(PROXY);
+    await proxy.do('listen', 15_001);
+    await proxy.do('hold', outside.address, PORT);
+    await sidecar.do('scan');
+    await proxy.kill();
+    expect(await sidecar.do('scan')).toEqual([]);
+  });
+});
+
+it('an agent that serves tools to the sidecar inside the pod is no proxy', async () => {
+  const { sidecar, start, machine } = await startPod();
+  const agent = await start(AGENT);
+  await agent.do('listen', 9_000);
+  await sidecar.do('hold', '127.0.0.1', 9_000);
+  await sidecar.do('hold', machine.address, 9_000);
+  await agent.do('visit', outside.address, PORT);
+  expect(await sidecar.do('scan')).toEqual(sure());
+});

@@ -1,0 +1,107 @@
+// Which requests are traced, and what their upstreams receive.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ratio } from '../../../../runtime/otlp/otlp-settings.ts';
+import { readSettings } from '../../../../runtime/settings.ts';
+import { chooseSampler } from '../../../../sidecar/observe/otlp/sampler.ts';
+import { SIDECAR_SETTINGS, type SidecarSettings } from '../../../../sidecar/settings/settings.ts';
+import { createRawClients, requestHead } from '../../front-ends/http/raw-client.ts';
+import { createScriptedUpstream, everyUpstream } from '../../front-ends/http/scripted-upstream.ts';
+import { CALLER_ID, startTraced, TRACE_ID, TRACEPARENT } from './traced.ts';
+
+const connect = createRawClients();
+const STATE = ['TraceState: a=1', 'tracestate: b=2 ,c=3'];
+
+/** The header lines that the upstream gets for these, and the spans. */
+async function pass(lines: readonly string[], settings: Partial<SidecarSettings> = {}) {
+  const upstream = await createScriptedUpstream();
+  onTestFinished(() => upstream.close());
+  const traced = await startTraced({ settings: { upstreams: everyUpstream(upstream), ...settings } });
+  const client = connect(traced.sidecar.port);
+  await client.send(requestHead('GET /upstream/raw/search', lines));
+  const { headers, write } = await upstream.next();
+  await write('HTTP/1.1 204 No Content\r\n\r\n');
+  await client.answer();
+  const { spans } = await traced.finish();
+  return { spans, sent: headers.map((pair) => pair.join(': ')).filter((line) => /^trace/i.test(line)) };
+}
+
+describe('the headers of a trace', () => {
+  it.each<[string, string, Partial<SidecarSettings>]>([
+    ['without an endpoint', TRACEPARENT, { otlpEndpoint: undefined }],
+    ['where only metrics are exported', TRACEPARENT, { otlpSignals: 'metrics' }],
+    ['where the caller does not sample', `00-${TRACE_ID}-${CALLER_ID}-00`, {}],
+    ['where the ratio leaves the request out', 'nonsense', { traceRatio: 0 }],
+  ])('pass as they came %s', async (_, parent, settings) => {
+    const lines = [`TraceParent: ${parent}`, ...STATE];
+    expect(await pass(lines, settings)).toEqual({ sent: lines, spans: [] });
+  });
+
+  it.each([
+    ['of this version', TRACEPARENT, '01'],
+    ['of a later version, with flags that are not known', `cc-${TRACE_ID}-${CALLER_ID}-ff-more`, '03'],
+  ])('name our span behind a parent %s, and keep the state', async (_, parent, flags) => {
+    const { sent, spans } = await pass([`TraceParent: ${parent}`, ...STATE], { traceRatio: 0 });
+    expect(spans).toMatchObject([{ name: 'execute_tool search', traceId: TRACE_ID, parentId: CALLER_ID }]);
+    expect(sent).toEqual([...STATE, `traceparent: 00-${TRACE_ID}-${spans[0]?.spanId}-${flags}`]);
+  });
+
+  it.each([
+    ['is missing', []],
+    ['has an id of zeros', [`traceparent: 00-${'0'.repeat(32)}-${CALLER_ID}-01`]],
+    ['comes twice', [`traceparent: ${TRACEPARENT}`, `traceparent: ${TRACEPARENT}`]],
+  ])('begin a new trace, without the state, where the parent %s', async (_, lines) => {
+    const { sent, spans } = await pass([...lines, ...STATE]);
+    expect(spans).toMatchObject([{ parentId: undefined, state: undefined }]);
+    expect(spans[0]?.traceId).not.toBe(TRACE_ID);
+    expect(sent).toEqual([`traceparent: 00-${spans[0]?.traceId}-${spans[0]?.spanId}-01`]);
+  });
+});
+
+describe('the sampler', () => {
+  /** Evenly spread, so that shares are exact. */
+  const ids = Array.from(
+    { length: 256 },
+    (_, at) => `${at.toString(16).padStart(2, '0')}${'8'.padEnd(30, '0')}`,
+  );
+
+  it.each<[number | undefined, string, string, number[]]>([
+    [undefined, '', '', [1, 1, 0]],
+    [0.25, 'always_off', '', [0.25, 1, 0]],
+    [undefined, 'parentbased_traceidratio', '0.5', [0.5, 1, 0]],
+    [undefined, 'ParentBased_Always_Off', 'of another sampler', [0, 1, 0]],
+    [undefined, 'traceidratio', '0.25', [0.25, 0.25, 0.25]],
+    [undefined, 'always_on', '', [1, 1, 1]],
+    [undefined, 'always_off', '', [0, 0, 0]],
+  ])('with the ratio %s and the variables "%s" and "%s" takes %j of new, sampled and unsampled traces', (given, name, arg, shares) => {
+    const isSampled = chooseSampler(given, { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: arg });
+    const shareOf = (traceFlags?: number): number =>
+      ids.filter((traceId) =>
+        isSampled(traceId, traceFlags === undefined ? undefined : { traceId, spanId: CALLER_ID, traceFlags }),
+      ).length / ids.length;
+    expect([shareOf(), shareOf(1), shareOf(0)]).toEqual(shares);
+  });
+
+  it('names the variable and the fix if its value is not supported', () => {
+    expect(() => chooseSampler(undefined, { OTEL_TRACES_SAMPLER: 'xray' })).toThrow(
+      /OTEL_TRACES_SAMPLER.*xray.*--trace-ratio/,
+    );
+    const half = { OTEL_TRACES_SAMPLER: 'traceidratio', OTEL_TRACES_SAMPLER_ARG: '50%' };
+    expect(() => chooseSampler(undefined, half)).toThrow(/OTEL_TRACES_SAMPLER_ARG.*from 0 to 1/);
+  });
+});
+
+it('a ratio is a number from 0 to 1, also as Helm and JavaScript write small ones', () => {
+  const kindOf = (text: string): string => ratio().parse(text).kind;
+  expect(['0', '1.0', '.5', '1e-05', '1e-7'].filter((text) => kindOf(text) === 'invalid')).toEqual([]);
+  expect(['', '1.5', '-0.1', '1%', 'NaN'].filter((text) => kindOf(text) === 'valid')).toEqual([]);
+});
+
+it.each([
+  ['localhost:4318', 'is not a URL'],
+  ['http://localhost:4318/v1/traces', 'leave out /v1/traces'],
+  ['http://localhost:4318/?key=a', 'OTEL_EXPORTER_OTLP_HEADERS'],
+])('the endpoint %s is answered with its fix', (text, fix) => {
+  const read = readSettings(SIDECAR_SETTINGS, { flag: new Map([['--otlp-endpoint', text]]), env: new Map() });
+  expect(read).toMatchObject({ problems: [expect.stringContaining(fix)] });
+});

@@ -1,0 +1,39 @@
+import { Readable } from 'node:stream';
+import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { observeLog } from '../../../../cli/simulate/observed-log.ts';
+import { renderUsageTable } from '../../../../cli/terminal/usage-table.ts';
+import { LogFormat } from '../../../../sidecar/observe/records/log-format.ts';
+import { type DecisionLine, parseLogLine } from '../../../../sidecar/observe/records/log-line.ts';
+import { UsageTotals } from '../../../../sidecar/observe/records/usage-totals.ts';
+import { fromModel } from '../../../core/action/tool-calls.ts';
+import { CALL, decisionOf } from './log-samples.ts';
+
+const call = fromModel('Bash', { command: 'secret' });
+const line = new LogFormat().decision(decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', { call, outcome: 'allow' }));
+const decision = parseLogLine(line) as DecisionLine;
+
+describe('a tool call in the answer of a model', () => {
+  it('is explained as one, and logged without its arguments', () => {
+    expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, asked for by openai m');
+    expect(line).not.toContain('secret');
+  });
+
+  it('is not explained as a forbidden tool, since its arguments may be the cause', () => {
+    expect(
+      describeDecision({ decision: { ...decision, policy: 'default/mail' }, settle: undefined }),
+    ).toContain('policy default/mail does not allow this call');
+  });
+
+  it('is no use from which limits are suggested', async () => {
+    expect((await observeLog(Readable.from([decision]))).profiles.size).toBe(0);
+  });
+
+  it('has a row in the summary, and is not in its total of calls, as a note says', () => {
+    const totals = new UsageTotals();
+    for (const each of [CALL, call, call]) totals.decided(each, undefined, 0);
+    expect(renderUsageTable(totals.rows())).toMatch(
+      /Bash \(asked by model\) +2 .*\ntotal +1 .*total of calls leaves out/s,
+    );
+  });
+});

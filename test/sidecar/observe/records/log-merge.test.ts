@@ -1,0 +1,55 @@
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createDecisionIds } from '../../../../sidecar/call/decision-id.ts';
+import { LogFormat } from '../../../../sidecar/observe/records/log-format.ts';
+import { mergeLogFiles } from '../../../../sidecar/observe/records/log-merge.ts';
+import { createFolder, type Folder } from '../../../folder.ts';
+import { decisionOf } from './log-samples.ts';
+
+let folder: Folder;
+beforeAll(() => {
+  folder = createFolder();
+});
+afterAll(() => folder.remove());
+
+async function merged(paths: readonly string[]): Promise<string[]> {
+  const ids: string[] = [];
+  for await (const { id, ts } of mergeLogFiles(paths)) ids.push(`${ts} ${id}`);
+  return ids;
+}
+
+describe('several decision log files', () => {
+  it('are read as one in the order of their times, of one time in the order of their names', async () => {
+    const format = new LogFormat();
+    const ids = createDecisionIds(0, 1);
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.array(fc.nat(50), { maxLength: 12 }), { maxLength: 4 }), async (files) => {
+        const written = files.map((times) =>
+          times.toSorted((a, b) => a - b).map((wallMs) => ({ wallMs, id: ids.next() })),
+        );
+        const paths = written.map((lines, i) => {
+          folder.write(
+            `${i}`,
+            lines.map(({ id, wallMs }) => format.decision(decisionOf(id, { wallMs }))).join(''),
+          );
+          return folder.pathOf(`${i}`);
+        });
+        const expected = written.flat().sort((a, b) => a.wallMs - b.wallMs);
+        expect(await merged(paths)).toEqual(expected.map(({ id, wallMs }) => `${wallMs} ${id}`));
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('are read once each, however often they are named', async () => {
+    folder.write('twice', new LogFormat().decision(decisionOf(createDecisionIds(0, 2).next())));
+    expect(await merged([folder.pathOf('twice'), folder.pathOf('twice')])).toHaveLength(1);
+  });
+
+  it('of which one cannot be read are rejected with its path', async () => {
+    folder.write('there', '');
+    await expect(merged([folder.pathOf('there'), folder.pathOf('gone')])).rejects.toThrow(
+      `cannot read the decision log ${folder.pathOf('gone')}`,
+    );
+  });
+});

@@ -1,0 +1,69 @@
+import { describe, expect, it } from 'vitest';
+import { toAllLimits } from '../../../../core/view/limit-view.ts';
+import type { KeyStanding } from '../../../../core/view/standing.ts';
+import { toAgentViews } from '../../../../sidecar/observe/views/top-view.ts';
+import { createRule } from '../../../core/sample-rules.ts';
+
+const RULE = createRule({ per: ['user'], shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
+
+function entry(user: string, usedPercent: number, verifiedUser?: string): KeyStanding {
+  const standing = { rule: RULE, remaining: 10 - usedPercent / 10, usedPercent, resetMs: 0 };
+  const trust = verifiedUser === undefined ? 'claimed' : 'trusted';
+  return { key: [user], trust, verifiedUser, isOverflow: false, standing, usedPerS: 0 };
+}
+
+function limitsOf(entries: readonly KeyStanding[]) {
+  return toAllLimits({ revision: 1, rules: [RULE], standingsByKey: () => entries });
+}
+
+describe('the limits of all', () => {
+  it('distinguish the key of a verified user from that of an unverified one', () => {
+    const { limits } = limitsOf([entry('ann', 10), entry('ann', 40, 'ann')]);
+    expect(limits.map(({ key, usedPercent, verifiedUser }) => [key.user, usedPercent, verifiedUser])).toEqual(
+      [
+        ['ann', 40, 'ann'],
+        ['ann', 10, undefined],
+      ],
+    );
+  });
+
+  it('are the 500 most used, and say how many others there are', () => {
+    const { limits, omittedKeys } = limitsOf(Array.from({ length: 600 }, (_, i) => entry(`u${i}`, i % 101)));
+    expect([limits.length, omittedKeys, limits[0]?.usedPercent]).toEqual([500, 100, 100]);
+    expect(limits.at(-1)?.usedPercent).toBeGreaterThan(10);
+  });
+
+  it('have an unused one once, full and without a key', () => {
+    expect(limitsOf([]).limits).toMatchObject([{ limit: 'limit', key: {}, remaining: 10, usedPercent: 0 }]);
+  });
+});
+
+describe('the agents of all', () => {
+  it('are those that have called or are calling, each with the sum over its models', () => {
+    const row = { upstream: 'openai', heldMs: 5, held: 1, refusals: {}, inputTokens: 10, outputTokens: 2 };
+    const use = { ...row, admitted: 3, refused: 1, wouldRefuse: 0, spendMicros: 7 };
+    const views = toAgentViews(
+      [
+        { ...use, agent: 'b', subject: 'm1' },
+        { ...use, agent: 'b', subject: 'm2' },
+      ],
+      new Map([['a', { open: 2, held: 1 }]]),
+    );
+    const idle = { held: 0, refused: 0, wouldRefuse: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
+    expect(views).toEqual([
+      { agent: 'a', openCalls: 2, heldNow: 1, admitted: 0, ...idle },
+      {
+        agent: 'b',
+        openCalls: 0,
+        heldNow: 0,
+        admitted: 6,
+        held: 2,
+        refused: 2,
+        wouldRefuse: 0,
+        inputTokens: 20,
+        outputTokens: 4,
+        spendMicros: 14,
+      },
+    ]);
+  });
+});

@@ -1,0 +1,82 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { InterruptibleResponse } from '../../../../sidecar/protocol/response/interruptible-response.ts';
+import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
+
+const EVENTS = ['content-type', 'text/event-stream'];
+const INTERRUPTION = { answer: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
+
+/** `text` is what its caller gets, with marks for the status and for how it ends. */
+function open(fields?: Fields) {
+  const seen = { text: '', ends: 0 };
+  const add = (text: unknown): void => {
+    seen.text += String(text);
+  };
+  const nothing = (): void => undefined;
+  const response = new InterruptibleResponse({
+    keepsAlive: true,
+    hasBegun: false,
+    isBehind: false,
+    on: nothing,
+    inform: nothing,
+    flushHead: nothing,
+    begin: (status) => add(`<${status}>`),
+    write: add,
+    end: (data) => add(`${data}<end>`),
+    destroy: () => add('<broken>'),
+  });
+  if (fields !== undefined) response.begin(200, fields);
+  const write = (text: string): void => response.write(Buffer.from(text));
+  return { response, seen, write, interrupt: () => response.interrupt(INTERRUPTION, () => (seen.ends += 1)) };
+}
+
+it.each([
+  '\n',
+  '\r\n',
+])('a stream with line ends %j that is interrupted at any byte ends with whole events', async (end) => {
+  const events = [
+    `event: a${end}data: 1${end}${end}`,
+    `data: 2${end}data: 3${end}${end}`,
+    `data: 4${end}${end}`,
+  ];
+  const stream = events.join('');
+  for (let cut = 0; cut <= stream.length; cut++) {
+    for (const size of [1, stream.length]) {
+      const { seen, write, interrupt } = open(EVENTS);
+      write(stream.slice(0, cut));
+      interrupt();
+      for (let at = cut; at < stream.length; at += size) write(stream.slice(at, at + size));
+      await Promise.resolve();
+      const begun = events.filter((_, at) => events.slice(0, at).join('').length < cut);
+      expect(seen).toEqual({ text: `<200>${begun.join('')}data: last\n\n<end>`, ends: 1 });
+    }
+  }
+});
+
+it('a stream whose event is not whole in time is broken off', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { seen, write, interrupt } = open(EVENTS);
+  write('data: {');
+  interrupt();
+  await vi.advanceTimersByTimeAsync(250);
+  write('}\n\n');
+  expect(seen).toEqual({ text: '<200>data: {<broken>', ends: 1 });
+});
+
+it('a response that has not begun is the answer, whatever its upstream sends then', () => {
+  const { response, seen, interrupt } = open();
+  interrupt();
+  response.begin(200, []);
+  response.end(Buffer.from('late'));
+  expect(seen).toEqual({ text: '<403>denied<end>', ends: 1 });
+});
+
+it.each([
+  [['content-type', 'application/json']],
+  [[...EVENTS, 'content-encoding', 'gzip']],
+  [[...EVENTS, 'content-length', '99']],
+])('a response with %j takes no event, and is broken off', (fields) => {
+  const { seen, interrupt } = open(fields);
+  interrupt();
+  expect(seen).toEqual({ text: '<200><broken>', ends: 1 });
+});

@@ -1,0 +1,145 @@
+// A real sidecar with an adaptive limit in front of the mock provider.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import type { Behaviour } from '../../../../examples/provider/behaviour.ts';
+import { Outcome } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import type { LogFields } from '../../../../runtime/log.ts';
+import { ControlWorld } from '../../../operator/control-world.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { call, startControlled } from '../../control/controlled.ts';
+import { startWorld, TOOL } from '../../front-ends/grpc/world.ts';
+import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { until } from '../../until.ts';
+
+const LIMIT =
+  '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1000000, window: 744h}], onLimit: {action: Deny}}';
+const NAMES = 'policy="default/test",limit="calls",upstream="openai"';
+const PAUSING = { status: 429, headers: { 'retry-after': '30' } };
+
+function adaptiveOf(target = '', more = ''): string {
+  return policyOf([LIMIT], `  adaptive: {targets: [{upstreams: [openai], ${target}}], ${more}}\n`);
+}
+
+async function start(policies: string, behaviour: Partial<Behaviour>) {
+  const lines: [string, LogFields | undefined][] = [];
+  const log = { ...SILENT, warn: (message: string, fields?: LogFields) => lines.push([message, fields]) };
+  const governed = await startGoverned({ policies, provider: { behaviour }, log });
+  onTestFinished(() => governed.close());
+  return { ...governed, lines };
+}
+
+/** Streams answers of a model until the limit has shrunk for this cause. */
+async function streamUntil(governed: Governed, cause: string): Promise<string> {
+  const body = JSON.stringify({ model: 'gpt-4o', stream: true, messages: [{ role: 'user', content: 'Hi' }] });
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+  return until(
+    async () => {
+      await (await fetch(`${governed.openaiBaseUrl}/chat/completions`, request)).text();
+      return governed.metrics();
+    },
+    (metrics) => metrics.includes(`cause="${cause}"`),
+  );
+}
+
+describe('a provider that says Retry-After', () => {
+  it('gets no call meanwhile; the agent, the metrics, the log and explain report the pause', async () => {
+    const governed = await start(adaptiveOf(), PAUSING);
+    expect((await call(governed)).headers.get('flyball-origin')).toBe('upstream');
+    const { status, headers, body } = await call(governed);
+    expect([status, governed.provider.meter.total().calls]).toEqual([429, 1]);
+    expect(body).toContain('test/calls:paused');
+    expect(Number(headers.get('retry-after'))).toBeGreaterThan(1);
+    const metrics = await governed.metrics();
+    expect(metrics).toContain(`flyball_adaptive_limit_ratio{${NAMES},mode="Enforce"} 0`);
+    expect(metrics).toContain(`flyball_adaptations_total{${NAMES},cause="paused"} 1`);
+    const names = { policy: 'default/test', limit: 'calls', upstream: 'openai' };
+    expect(governed.lines).toEqual([['a limit shrinks', { ...names, reason: 'paused' }]]);
+    const entry = governed.sidecar.decision(headers.get('flyball-decision') ?? '');
+    expect(entry && describeDecision(entry)).toMatch(
+      /calls:paused: calls to the upstream are paused\nopenai was unhealthy/,
+    );
+  });
+
+  it('gets every call in Shadow, where the pause is only reported', async () => {
+    const governed = await start(adaptiveOf('', 'mode: Shadow'), PAUSING);
+    await call(governed);
+    const { headers } = await call(governed);
+    expect(governed.provider.meter.total().calls).toBe(2);
+    expect(governed.sidecar.decision(headers.get('flyball-decision') ?? '')?.decision.outcome).toBe('shadow');
+    expect(governed.lines.map(([message]) => message)).toEqual(['a limit would shrink']);
+  });
+
+  it('gets every call once the policy has no adaptive any more', async () => {
+    const governed = await start(adaptiveOf(), PAUSING);
+    await call(governed);
+    governed.change(policyOf([LIMIT]));
+    await call(governed);
+    await call(governed);
+    expect(governed.provider.meter.total().calls).toBe(3);
+  });
+});
+
+describe('an API key that is used up', () => {
+  it.each([
+    'authorization',
+    'x-api-key',
+  ])('in %s pauses no call while another key is served, until that is denied too', async (header) => {
+    const governed = await start(adaptiveOf(), {});
+    const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
+    await call(governed, { [header]: 'good' });
+    await call(governed, { [header]: 'spent', ...refused });
+    await call(governed, { [header]: 'good' });
+    expect(governed.provider.meter.total().calls).toBe(3);
+    await call(governed, { [header]: 'good', ...refused });
+    expect((await call(governed, { [header]: 'good' })).body).toContain('test/calls:paused');
+  });
+});
+
+describe('the limit of a model shrinks', () => {
+  it('when its first token is later than the objective, though its first event is not', async () => {
+    const governed = await start(adaptiveOf('latency: {objective: 20ms}'), {
+      eventDelayMs: 30,
+      outputTokens: 1,
+    });
+    expect(await streamUntil(governed, 'slow')).toContain(`flyball_adaptations_total{${NAMES},cause="slow"}`);
+  });
+
+  it('when it says within its streams that it is overloaded', async () => {
+    const governed = await start(adaptiveOf(), { fault: { kind: 'error', afterEvents: 3 } });
+    expect(await streamUntil(governed, 'failing')).toContain(`{${NAMES},cause="failing"}`);
+  });
+});
+
+describe('calls of the gRPC API', () => {
+  it('that are settled as failed shrink their limit', async () => {
+    const { client, metrics } = await startWorld(adaptiveOf());
+    const request = { call: { ...TOOL, upstream: 'openai' } };
+    const fail = ({ reservationId }: { readonly reservationId: string }) =>
+      client.settle({ reservationId, outcome: Outcome.FAILED });
+    const denial = await until(
+      () =>
+        client.reserve(request).then(
+          (reservation) => fail(reservation).then(() => ''),
+          (error: unknown) => String(error),
+        ),
+      (text) => text !== '',
+    );
+    expect(denial).toContain('test/calls:shrunk');
+    expect(await metrics()).toContain(`flyball_adaptations_total{${NAMES},cause="failing"}`);
+  });
+});
+
+describe('a limit that sidecars share', () => {
+  it('holds back calls to a provider that fails', async () => {
+    const world = new ControlWorld();
+    onTestFinished(() => world.close());
+    const { address } = await world.start(adaptiveOf());
+    const governed = await startControlled([address], { provider: { behaviour: { status: 503 } } });
+    const { status } = await until(
+      () => call(governed),
+      ({ body }) => body.includes('test/calls:shrunk'),
+    );
+    expect(status).toBe(429);
+  });
+});

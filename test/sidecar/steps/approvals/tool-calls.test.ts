@@ -1,0 +1,246 @@
+// `requireApproval` through a real sidecar.
+
+import Anthropic from '@anthropic-ai/sdk';
+import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { LimitsClient, refused } from '../../front-ends/grpc/limits-client.ts';
+import { TOOL } from '../../front-ends/grpc/tool.ts';
+import { policyOf } from '../../governed.ts';
+import { callerAt } from '../../tasks/world.ts';
+import { until } from '../../until.ts';
+import { ask, PLAIN, post, startScripted } from '../model-tools/forms.ts';
+import { historyOf } from '../runaways/loops.ts';
+import { HASTY, PATIENT, PERSON, pay, payments, personAt, startAsking, untilParked } from './world.ts';
+
+const BIG = { amount: 500, to: 'secret-ann' };
+const NOW = { headers: HASTY };
+
+describe('over HTTP', () => {
+  it('a call waits for a yes, goes on unchanged, and the next one needs its own', async () => {
+    const asking = await startAsking();
+    const { person, bank, told, sidecar, url } = asking;
+    expect(await pay(asking, { amount: 100 })).toBe('paid');
+    const body = '{"to": "secret-ann",  "amount": 500}';
+    const paying = fetch(`${url}/upstream/bank/make_payment`, { method: 'POST', headers: PATIENT, body });
+    const request = await person.next();
+    expect(request.shown).toBe('POST /make_payment {"amount":500,"to":"secret-ann"}');
+    expect((await person.answer(request.id, true, undefined, 'WRONG')).status).toBe(401);
+    expect([await pay(asking, BIG, NOW), bank.calls.length]).toEqual(['APPROVAL_PENDING', 1]);
+    await person.answer(request.id, true);
+    const entry = sidecar.decision((await paying).headers.get('flyball-decision') ?? '');
+    expect([bank.calls[1]?.body, await pay(asking, BIG, NOW)]).toEqual([body, 'APPROVAL_PENDING']);
+    expect(entry && describeDecision(entry)).toContain(
+      `allowed by bob in the approval request ${request.id}`,
+    );
+    expect(told).toMatchObject([{ id: request.id, what: 'the tool make_payment at bank' }, {}]);
+    expect(JSON.stringify([told, entry])).not.toContain('secret');
+  });
+
+  it('a yes holds for the repeat of a call that gave up, and for nothing else', async () => {
+    const asking = await startAsking();
+    expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_PENDING');
+    await asking.person.answerNext(true);
+    const others = await Promise.all([
+      pay(asking, { ...BIG, to: 'eve' }, NOW),
+      pay(asking, BIG, { ...NOW, query: '?to=eve' }),
+      pay(asking, BIG, { headers: { ...HASTY, 'flyball-user': 'eve' } }),
+    ]);
+    expect(others).toEqual(Array(3).fill('APPROVAL_PENDING'));
+    expect(await pay(asking, BIG)).toBe('paid');
+  });
+
+  it('a yes is not for a call that differs only in what was cut', async () => {
+    const asking = await startAsking();
+    await pay(asking, { memo: `${'x'.repeat(2_000)}a` }, NOW);
+    await asking.person.answerNext(true);
+    expect(await pay(asking, { memo: `${'x'.repeat(2_000)}b` }, NOW)).toBe('APPROVAL_PENDING');
+  });
+
+  it('a no denies the call and its repeats, until a yes replaces it', async () => {
+    const asking = await startAsking();
+    const paying = pay(asking, BIG);
+    const { id } = await asking.person.answerNext(false);
+    expect([await paying, await pay(asking, BIG)]).toEqual(['APPROVAL_DENIED', 'APPROVAL_DENIED']);
+    await asking.person.answer(id, true);
+    expect(await pay(asking, BIG)).toBe('paid');
+  });
+
+  it('a call that a limit denies leaves the yes to its repeat', async () => {
+    const asking = await startAsking({
+      policies: payments(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']),
+    });
+    await pay(asking, { amount: 1 });
+    const paying = pay(asking, BIG);
+    await asking.person.answerNext(true);
+    expect(await paying).toBe('BUDGET_EXHAUSTED');
+    asking.change(payments());
+    expect(await pay(asking, BIG)).toBe('paid');
+  });
+
+  it('a caller that leaves takes no yes with it', async () => {
+    const asking = await startAsking();
+    const left = new AbortController();
+    const paying = pay(asking, BIG, { signal: left.signal }).catch(() => 'left');
+    await untilParked(asking, 1);
+    left.abort();
+    await Promise.all([paying, untilParked(asking, 0)]);
+    await asking.person.answerNext(true);
+    expect([await pay(asking, BIG), asking.bank.calls.length]).toEqual(['paid', 1]);
+  });
+
+  it.each([
+    ['a stop', payments(undefined, '  stops: [{allCalls: true}]\n'), 'STOPPED'],
+    ['a policy that asks no more', policyOf(['{name: a, unit: Concurrency, max: 9}']), 'paid'],
+  ])('%s ends the wait', async (_what, policies, result) => {
+    const asking = await startAsking();
+    const paying = pay(asking, BIG);
+    await asking.person.next();
+    asking.change(policies);
+    expect(await paying).toBe(result);
+  });
+
+  it('a sidecar that stops denies the calls that wait', async () => {
+    const asking = await startAsking();
+    const paying = pay(asking, BIG);
+    await asking.person.next();
+    await asking.sidecar.close();
+    expect(await paying).toBe('SHUTTING_DOWN');
+  });
+
+  it.each([
+    ['is restricted', '  restrictedTools: [make_payment]\n', BIG, 'TOOL_RESTRICTED'],
+    ['has arguments that cannot be read', '', 'amount=500', 'APPROVAL_DENIED'],
+    ['is in Shadow', '  mode: Shadow\n', BIG, 'paid'],
+  ])('no approval is requested for a call that %s', async (_what, rest, args, result) => {
+    const asking = await startAsking({ policies: payments(undefined, rest) });
+    expect([await pay(asking, args), await asking.person.list()]).toEqual([result, []]);
+    await until(asking.metrics, (text) =>
+      text.includes(`outcome="${result === 'paid' ? 'shadow' : 'deny'}"`),
+    );
+  });
+
+  it('a task stays queued while it waits, and runs after the yes', async () => {
+    const policies = payments(undefined, '  longRunning: [{tools: [make_payment], after: 0s}]\n');
+    const { url, person, bank, metrics } = await startAsking({ policies });
+    const caller = callerAt(url);
+    const init = {
+      method: 'POST',
+      headers: { ...HASTY, prefer: 'respond-async' },
+      body: JSON.stringify(BIG),
+    };
+    const { task } = await caller.send('/upstream/bank/make_payment', init);
+    await until(metrics, (text) => text.includes('class="THROTTLED"'));
+    await person.answerNext(true);
+    expect([(await caller.ended(task)).status, bank.calls.length]).toEqual(['succeeded', 1]);
+  });
+
+  it('an agent that requests too many approvals is notified of that', async () => {
+    const asking = await startAsking();
+    const results = await Promise.all(
+      Array.from({ length: 17 }, (_, at) => pay(asking, { amount: 200 + at }, NOW)),
+    );
+    expect(results.sort()).toEqual([...Array(16).fill('APPROVAL_PENDING'), 'APPROVAL_UNAVAILABLE']);
+  });
+
+  it('an agent that repeats while it waits is no runaway', async () => {
+    const asking = await startAsking({ policies: payments(undefined, '  anomaly: {action: Quarantine}\n') });
+    const init = { method: 'POST', headers: { 'x-stainless-timeout': '0.001' }, body: JSON.stringify(BIG) };
+    const steps = [];
+    for (let turn = 0; turn < 20; turn += 1) {
+      const text = await (await fetch(`${asking.url}/upstream/bank/make_payment`, init)).text();
+      expect(text).toContain('APPROVAL_PENDING');
+      steps.push({ args: BIG, result: JSON.parse(text).detail });
+      const response = await post(asking, PLAIN.chat, historyOf('chat', steps), NOW);
+      expect([response.status, response.headers.get('flyball-runaway')]).toEqual([200, null]);
+      await response.text();
+    }
+  });
+});
+
+describe('over other protocols', () => {
+  it('a batch of MCP calls of which one is denied uses no yes', async () => {
+    const { url, person, bank } = await startAsking();
+    const send = async (...amounts: number[]): Promise<string> => {
+      const calls = amounts.map((amount, id) => ({
+        jsonrpc: '2.0',
+        id,
+        method: 'tools/call',
+        params: { name: 'make_payment', arguments: { amount } },
+      }));
+      const headers = { 'content-type': 'application/json', accept: 'application/json, text/event-stream' };
+      return (
+        await fetch(`${url}/upstream/bank/mcp`, { method: 'POST', headers, body: JSON.stringify(calls) })
+      ).text();
+    };
+    const sent = until(
+      () => send(500, 600),
+      (text) => !text.includes('APPROVAL_PENDING'),
+    );
+    expect((await person.answerNext(true)).shown).toBe('{"amount":500}');
+    await person.answerNext(false);
+    expect([await sent, bank.calls.length]).toEqual([expect.stringContaining('reason=APPROVAL_DENIED'), 0]);
+    expect([await send(500), bank.calls.length]).toEqual(['{}', 1]);
+  });
+
+  it('gRPC: Check requests no approval, and Reserve waits for the yes', async ({ onTestFinished }) => {
+    const { sidecar, person } = await startAsking({ settings: { grpcPort: 0, grace: 0 } });
+    const client = new LimitsClient(sidecar.grpcTarget ?? '');
+    onTestFinished(() => client.close());
+    const call = { ...TOOL, tool: 'make_payment', args: BIG };
+    expect([(await client.check({ call })).verdict, await person.list()]).toEqual([Verdict.HOLD, []]);
+    const { details } = await refused(client.reserve({ call, maxHoldMs: 0 }));
+    const reserving = client.reserve({ call }, { deadline: Date.now() + 600_000 });
+    expect(details).toContain(
+      `approval request ${(await person.answerNext(true)).id}. After a yes the same call passes.`,
+    );
+    expect((await reserving).reservationId).not.toBe('');
+  });
+});
+
+describe('in the answer of a model', () => {
+  const content = [{ type: 'tool_use', id: 't', name: 'make_payment', input: BIG }];
+
+  it('the SDK gets the call after the yes, and the agent makes it once without another', async () => {
+    const governed = await startScripted(payments(), PERSON);
+    void governed.answer({ content });
+    const client = new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
+    const message = client.messages
+      .create({ model: 'claude-haiku-4-5', max_tokens: 9, messages: [] })
+      .then((got) => got.content);
+    await personAt(governed.url).answerNext(true);
+    expect(await message).toEqual(content);
+    const send = async (query: string, body: string | null): Promise<number> =>
+      (
+        await fetch(`${governed.url}/upstream/raw/make_payment${query}`, {
+          method: 'POST',
+          headers: HASTY,
+          body,
+        })
+      ).status;
+    void governed.answer({});
+    const same = JSON.stringify(BIG);
+    expect([
+      await send('', null),
+      await send('?to=eve', same),
+      await send('', same),
+      await send('', same),
+    ]).toEqual([429, 429, 200, 429]);
+  });
+
+  it('a call without an answer is withheld, and the model is informed what it waits for', async () => {
+    const governed = await startScripted(payments());
+    const answering = ask(governed, PLAIN.anthropic, {}, NOW);
+    await governed.answer({ content, stop_reason: 'tool_use' });
+    const { text } = await governed.answer({ content: [{ type: 'text', text: 'Later.' }] });
+    expect(text).toMatch(/APPROVAL_PENDING.*waits for a person/);
+    expect(await answering).not.toContain('tool_use"');
+  });
+
+  it('a tool that the provider would run is taken out of the request', async () => {
+    const governed = await startScripted(payments().replace('make_payment', 'web_search'));
+    const request = governed.answer({});
+    await ask(governed, PLAIN.anthropic, { tools: [{ type: 'web_search_20250305', name: 'web_search' }] });
+    expect((await request).tools).toBeUndefined();
+  });
+});

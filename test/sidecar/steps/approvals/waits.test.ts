@@ -1,0 +1,223 @@
+// How long calls wait for a person, and what they ask meanwhile. In virtual time.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { ApprovalKeeper } from '../../../../admin/approval-keeper.ts';
+import type { Call } from '../../../../core/call/call.ts';
+import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
+import { MCP_HOLD } from '../../../../sidecar/mcp/protocol.ts';
+import { OTHER_SERVICE } from '../../../../sidecar/protocol/providers.ts';
+import { LocalApprovalStore } from '../../../../sidecar/steps/approvals/local-approval-store.ts';
+import { ParkedCalls } from '../../../../sidecar/steps/approvals/parked-calls.ts';
+import { type ModelCaller, ToolDecisions } from '../../../../sidecar/steps/model-tools/tool-decisions.ts';
+import { arriving, fromModel, planOf, requestOf } from '../../../core/action/tool-calls.ts';
+import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { REPEATABLE, startAdmitting } from '../../admitting.ts';
+
+const STEP_MS = 250;
+const PAYMENTS = { requireApproval: [{ tools: ['pay'] }] };
+
+function holdWith(headers: Record<string, string>) {
+  return holdOf(OTHER_SERVICE, new Map(Object.entries(headers)));
+}
+
+/** `results`: of the calls that are decided, with the second of each. */
+function startGate(spec: object) {
+  vi.useFakeTimers();
+  const clock = createFakeClock();
+  onTestFinished(() => void vi.useRealTimers());
+  const keeper: ApprovalKeeper = new ApprovalKeeper({
+    clock,
+    store: new LocalApprovalStore(undefined, SILENT),
+    answered: () => undefined,
+    budgets: { act: (act) => governor.changeBudget(act) },
+  });
+  const opened: string[] = [];
+  const parked = new ParkedCalls(keeper, clock, (_, id) => opened.push(id));
+  const { governor, context, submit } = startAdmitting(clock, { parked });
+  governor.apply(planOf(spec));
+  const results: [string, number][] = [];
+  const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')) =>
+    submit([{ ...requestOf(call), ...hold, ...REPEATABLE }], (result) =>
+      results.push([
+        result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason,
+        clock.nowMs() / 1_000,
+      ]),
+    );
+  const pass = async (seconds: number): Promise<void> => {
+    await vi.advanceTimersByTimeAsync(0);
+    for (let ms = 0; ms < seconds * 1_000; ms += STEP_MS) {
+      clock.advance(STEP_MS);
+      await vi.advanceTimersByTimeAsync(STEP_MS);
+    }
+  };
+  const approve = (): Promise<unknown> => keeper.answer({ id: opened.at(-1) ?? '', isYes: true, by: 'bob' });
+  return { clock, context, keeper, opened, results, submit, send, pass, approve };
+}
+
+it.each([
+  [
+    'an SDK for Python',
+    holdWith({ 'user-agent': 'OpenAI/Python 3', 'x-stainless-read-timeout': '600' }),
+    450,
+  ],
+  ['an SDK on Node', holdWith({ 'user-agent': 'Anthropic/JS 1', 'x-stainless-timeout': '600' }), 225],
+  ['a client of the table', holdWith({ 'user-agent': 'OpenAI/JS 7' }), 225],
+  ['a deadline of a day', holdWith({ 'user-agent': 'python-httpx', 'x-stainless-timeout': '86400' }), 600],
+  ['a deadline of two minutes', holdWith({ 'user-agent': 'codex', 'x-stainless-timeout': '120' }), 60],
+  ['a deadline of 20 s', holdWith({ 'x-stainless-timeout': '20' }), 5],
+  ['MCP', MCP_HOLD, 15],
+  ['an unknown client', holdWith({ 'user-agent': 'curl/8' }), 20],
+])('a call waits for a person as long as its client survives: %s', async (_who, hold, seconds) => {
+  const { send, pass, results } = startGate(PAYMENTS);
+  const timers = vi.getTimerCount();
+  send(hold);
+  await pass(seconds + 1);
+  expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
+});
+
+it('after a late yes a call is still held for its limits, until its time is over', async () => {
+  const limits = [{ name: 'slow', unit: 'ToolCalls', rates: [{ limit: 1, window: '30s' }] }];
+  const { send, pass, approve, results } = startGate({ ...PAYMENTS, limits });
+  send();
+  send();
+  for (const seconds of [120, 90]) {
+    await pass(seconds);
+    send(undefined, arriving('search'));
+    await approve();
+  }
+  await pass(30);
+  expect(results.map(([result, at]) => `${result} ${Math.floor(at)}`)).toEqual([
+    'allowed 120',
+    'allowed 150',
+    'allowed 210',
+    'TOOL_RATE_EXCEEDED 210',
+  ]);
+});
+
+it('two equal calls of one request pass after two yeses, and ask nothing meanwhile', async () => {
+  const { submit, keeper, pass, approve } = startGate(PAYMENTS);
+  const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
+  const results: string[] = [];
+  submit([request, request], ({ kind }) => results.push(kind));
+  await pass(1);
+  await approve();
+  for (let looks = 0; looks < 4; looks += 1) {
+    await pass(0.75);
+    expect([results, await keeper.list()]).toMatchObject([[], [{ state: 'open' }]]);
+  }
+  await approve();
+  await pass(1);
+  expect(results).toEqual(['allowed']);
+});
+
+function budgetOf(name: string, period: string, action: string) {
+  return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
+}
+
+it('calls that a new period has no room for wait for one request of that period', async () => {
+  const { clock, keeper, send, pass, approve, opened, results } = startGate({
+    limits: [budgetOf('day', 'Day', 'Ask')],
+  });
+  for (let calls = 0; calls < 3; calls += 1) send();
+  await pass(1.25);
+  clock.suspend(24 * 3_600_000);
+  await pass(10);
+  expect([opened.length, await keeper.list()]).toMatchObject([2, [{ id: opened[1] }]]);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
+});
+
+it.each([
+  ['is asked about one after the other', budgetOf('second', 'Day', 'Ask'), 2, 'allowed'],
+  [
+    'is not asked about where the other denies it for as long',
+    budgetOf('second', 'Day', 'Deny'),
+    0,
+    'BUDGET_EXHAUSTED',
+  ],
+  [
+    'is asked about where the other comes back sooner',
+    budgetOf('second', 'Hour', 'Deny'),
+    1,
+    'BUDGET_EXHAUSTED',
+  ],
+])('a call that two budgets lack %s', async (_what, second, requests, result) => {
+  const { send, pass, approve, opened, results } = startGate({
+    limits: [budgetOf('first', 'Day', 'Ask'), second],
+  });
+  send();
+  send();
+  for (let answers = 0; answers < 2; answers += 1) {
+    await pass(1);
+    await approve();
+  }
+  await pass(1);
+  expect([opened.length, results[1]?.[0]]).toEqual([requests, result]);
+});
+
+it('one yes is enough for what a call lacks of a sum, and its amount does not give the argument away', async () => {
+  const sum = { unit: 'ArgumentSum', argument: 'amount', match: { tools: ['pay'] } };
+  const { keeper, send, pass, approve, results } = startGate({
+    limits: [{ ...budgetOf('paid', 'Day', 'Ask'), ...sum, budget: { limit: 1_000, period: 'Day' } }],
+  });
+  for (const amount of [800, 876]) send(undefined, arriving('pay', { amount }));
+  await pass(1);
+  expect(await keeper.list()).toMatchObject([{ budget: { amount: 750_000_000 } }]);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
+});
+
+it('a call keeps the yes for its tool while a person is asked about its budget', async () => {
+  const { send, pass, approve, opened, results } = startGate({
+    ...PAYMENTS,
+    limits: [budgetOf('day', 'Day', 'Ask')],
+  });
+  send(undefined, arriving('search'));
+  send();
+  for (let answers = 0; answers < 2; answers += 1) {
+    await pass(1);
+    await approve();
+  }
+  await pass(1);
+  expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
+});
+
+it('a call that was counted in an answer is not counted again after a question about another budget', async () => {
+  const { send, pass, approve, results } = startGate({
+    limits: [
+      { ...budgetOf('payments', 'Hour', 'Deny'), match: { tools: ['pay'] } },
+      { ...budgetOf('of-server', 'Day', 'Ask'), per: ['upstream'] },
+    ],
+  });
+  send(undefined, arriving('search'));
+  send(undefined, fromModel('pay'));
+  send(undefined, arriving('pay'));
+  await pass(1);
+  await approve();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
+});
+
+it('a yes for a budget does not approve a tool call of an answer under a later rule', async () => {
+  const limits = [
+    { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
+    { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },
+  ];
+  const { context, keeper, send, pass, approve } = startGate({ limits });
+  for (const tool of ['pay', 'search']) send(undefined, arriving(tool));
+  const hold = holdWith({ 'x-stainless-timeout': '600' });
+  const { connection } = REPEATABLE.toRepeatable();
+  const caller = { call: fromModel('pay'), hold, connection } as ModelCaller;
+  const calls = ['pay', 'search'].map((tool) => ({ part: {}, names: [tool], args: {}, index: 0 }));
+  const decided = vi.fn();
+  new ToolDecisions(context, caller).decide(calls, decided);
+  await pass(1);
+  await approve();
+  await pass(1);
+  context.governor.apply({ ...planOf({ limits, ...PAYMENTS }), revision: 2 });
+  await pass(10);
+  expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
+});

@@ -1,0 +1,106 @@
+// A person and a bank around sidecars whose policies ask. What a test starts here ends with the test.
+
+import { onTestFinished } from 'vitest';
+import { ROUTES } from '../../../../admin/admin.ts';
+import type { Approval } from '../../../../core/approvals/approval.ts';
+import { ControlWorld, type StartOptions } from '../../../operator/control-world.ts';
+import { type Governed, type GovernedOptions, policyOf } from '../../governed.ts';
+import { startRecorder } from '../../tasks/world.ts';
+import { until } from '../../until.ts';
+import { start } from '../model-tools/forms.ts';
+
+const WIDE = '{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}';
+
+/** Payments above 100 need a yes. */
+export function payments(limits: readonly string[] = [WIDE], rest = ''): string {
+  return policyOf(
+    limits,
+    `  requireApproval: [{tools: [make_payment], when: 'call.args.amount > 100'}]\n${rest}`,
+  );
+}
+
+/** Calls that are held for a minute, and for 5 ms. */
+export const PATIENT = { 'x-stainless-timeout': '600' };
+export const HASTY = { 'x-stainless-timeout': '0.02' };
+
+const CODE = '7K3QM-X92PD';
+
+/** The parts of a sidecar at which `personAt` can answer. */
+export const PERSON = { confirmation: { kind: 'code', code: CODE } } as const;
+
+/** A client of the API at this origin. */
+export function personAt(origin: string) {
+  const list = async (): Promise<Approval[]> =>
+    (await fetch(`${origin}/v1/approvals`)).json() as Promise<Approval[]>;
+  /** The oldest open request, once there is one. */
+  const next = async (): Promise<Approval> =>
+    (await until(async () => (await list()).find(({ state }) => state === 'open'), Boolean)) as Approval;
+  const answer = (id: string, isYes: boolean, amount?: string, code = CODE): Promise<Response> =>
+    fetch(origin + ROUTES.answer.toPath({ id, isYes, amount, by: 'bob' }), {
+      method: 'POST',
+      headers: { 'flyball-code': code },
+    });
+  const answerNext = async (isYes: boolean, amount?: string): Promise<Approval> => {
+    const request = await next();
+    await answer(request.id, isYes, amount);
+    return request;
+  };
+  return { list, next, answer, answerNext };
+}
+
+/** A sidecar with the upstream `bank`. `told`: what was sent to its terminal. */
+export async function startAsking(options: Partial<GovernedOptions> = {}) {
+  const bank = await startRecorder((response) => response.end('{}'));
+  const told: unknown[] = [];
+  const governed = await start({
+    policies: payments(),
+    ...options,
+    settings: { upstreams: new Map([['bank', bank.url]]), ...options.settings },
+    parts: PERSON,
+    onEvent: (event) => event.kind === 'approval-asked' && told.push(event.asked),
+  });
+  return { ...governed, bank, told, person: personAt(governed.url) };
+}
+
+/** Two replicas on one store, and a sidecar that begins with each. */
+export async function startFleet(policies: string, options: StartOptions = {}) {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const replicas = [await world.start(policies, options), await world.start(policies, options)] as const;
+  const startAt = async (address: string, pod: string) => {
+    const control = { addresses: [address], isEncrypted: false };
+    const asking = await startAsking({ policies: undefined, settings: { control }, workload: { pod } });
+    await until(
+      async () => (await fetch(`http://127.0.0.1:${asking.sidecar.healthPort}/readyz`)).ok,
+      Boolean,
+    );
+    return asking;
+  };
+  const sidecars = await Promise.all([
+    startAt(replicas[0].address, 'one'),
+    startAt(replicas[1].address, 'two'),
+  ]);
+  return { world, replicas, sidecars, person: personAt(`http://127.0.0.1:${replicas[1].healthPort}`) };
+}
+
+/** The reason of its denial, or `paid`. */
+export async function pay(
+  { url }: Pick<Governed, 'url'>,
+  args: object | string,
+  {
+    headers = PATIENT,
+    query = '',
+    signal,
+  }: { headers?: Record<string, string>; query?: string; signal?: AbortSignal } = {},
+): Promise<string> {
+  const body = typeof args === 'string' ? args : JSON.stringify(args);
+  const init = { method: 'POST', headers, body, signal: signal ?? null };
+  const response = await fetch(`${url}/upstream/bank/make_payment${query}`, init);
+  await response.text();
+  return response.headers.get('flyball-reason') ?? 'paid';
+}
+
+/** Resolves once so many calls wait for a person. */
+export async function untilParked({ metrics }: Pick<Governed, 'metrics'>, calls: number): Promise<void> {
+  await until(metrics, (text) => text.includes(`\nflyball_approval_waiting_calls ${calls}\n`));
+}

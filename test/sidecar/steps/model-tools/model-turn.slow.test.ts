@@ -1,0 +1,291 @@
+// Tool calls in the answers of a strict mock. Whole agent loops are those of the SDKs.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
+import { readLogFile } from '../../../../sidecar/observe/records/log-file.ts';
+import { sumUsage } from '../../../../sidecar/observe/records/usage-totals.ts';
+import { temporaryFolder } from '../../../temporary-folder.ts';
+import { readUsed, untilClear, untilHeld } from '../../front-ends/http/books.ts';
+import { type Governed, policyOf } from '../../governed.ts';
+import { ask, FORMS, LIST, noDeletes, PLAIN, STREAMED, start } from './forms.ts';
+
+const DELETE = call('delete_file', { path: '§' });
+const MAIL = call('send_email', { to: '¶' });
+const NOTICE =
+  '[The tool delete_file was not run: The policy default/test does not allow this tool. (flyball ';
+
+const deleteThenSay = () => inTurn([think('Hm.'), say('Grüße.'), DELETE], [think('Oh.'), say('Done.')]);
+
+function mails(rate: string): string {
+  return noDeletes([`{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [${rate}]}`]);
+}
+
+function lastEntries({ provider }: Governed) {
+  expect(provider.problems()).toEqual([]);
+  return provider.exchanges.at(-1)?.conversation.entries ?? [];
+}
+
+/** Of each kind of token, the count that a body gives last. */
+function lastCounts(body: string): object {
+  const counts = body.matchAll(/"(\w+(?:_tokens|TokenCount))": ?(\d+)/g);
+  return Object.fromEntries(Array.from(counts, ([, name, count]) => [name, count]));
+}
+
+describe.each(FORMS)('$name', (form) => {
+  it('passes a request and an answer with allowed calls byte for byte, and counts them', async () => {
+    const script = inTurn([think('Hm.'), say('Grüße.'), MAIL, call('Read', {}), MAIL]);
+    const governed = await start({ policies: mails('{limit: 5, window: 24h}'), provider: { script } });
+    const answer = await ask(governed, form);
+    const [exchange] = governed.provider.exchanges;
+    expect(String(exchange?.request)).toBe(JSON.stringify(form.body, null, 1));
+    expect(answer).toBe(String(exchange?.response));
+    expect(await readUsed(governed)).toEqual({ calls: 1, mails: 2 });
+  });
+
+  it('asks again within one slot, and books both answers', async () => {
+    const policies = noDeletes([
+      '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}',
+      '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}',
+    ]);
+    const governed = await start({ policies, provider: { script: deleteThenSay() } });
+    const answer = await ask(governed, form);
+    expect(answer).toContain(NOTICE);
+    const [, id = ''] = /, decision (\w+)\)]/.exec(answer) ?? [];
+    expect(governed.sidecar.decision(id)?.decision).toMatchObject({ tool: 'delete_file', outcome: 'deny' });
+    expect(answer).toMatch(/Grü.*flyball.*Done/s);
+    expect(answer).not.toContain('§');
+    expect(lastEntries(governed).slice(-2)).toMatchObject([
+      DELETE,
+      { kind: 'result', text: expect.stringContaining('was not run') },
+    ]);
+    await untilClear(governed);
+    const { inputTokens, outputTokens } = governed.provider.meter.total();
+    expect(sumUsage(governed.sidecar.usage())).toMatchObject({ inputTokens, outputTokens });
+    expect(await readUsed(governed)).toMatchObject({ calls: 2, tokens: inputTokens + outputTokens });
+  });
+
+  it('sends the client the usage of the last answer alone', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const answer = await ask(
+      governed,
+      form,
+      form === STREAMED.chat ? { stream_options: { include_usage: true } } : {},
+    );
+    const [first, last] = governed.provider.exchanges.map(({ response }) => lastCounts(String(response)));
+    expect(last).not.toEqual(first);
+    expect(lastCounts(answer)).toEqual(last);
+  });
+
+  it('ends the turn after three more requests to a model that insists', async () => {
+    const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE]) } });
+    expect(await ask(governed, form)).not.toMatch(/§|"tool_use"|"tool_calls"|function_call|functionCall/);
+    expect(lastEntries(governed).filter(({ kind }) => kind === 'result')).toHaveLength(3);
+  });
+
+  it('ends the turn with the notice where a limit denies the second request', async () => {
+    const policies = noDeletes(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']);
+    const governed = await start({ policies, provider: { script: deleteThenSay() } });
+    expect(await ask(governed, form)).toMatch(/flyball.*("end_turn"|"stop"|"completed"|"STOP")/s);
+    expect(governed.provider.exchanges).toHaveLength(1);
+  });
+
+  it('holds a call until its limit has room', async () => {
+    const governed = await start({
+      policies: mails('{limit: 1, window: 19s}'),
+      provider: { script: inTurn([MAIL, MAIL]) },
+    });
+    const answer = ask(governed, form);
+    await untilHeld(governed, 1);
+    governed.change(noDeletes());
+    expect(await answer).toMatch(/¶.*¶/s);
+    expect(await answer).not.toContain('flyball');
+  });
+
+  it('withholds a call that would wait too long, and gives the model the wait', async () => {
+    const script = inTurn([MAIL], [MAIL], [say('Later.')]);
+    const governed = await start({ policies: mails('{limit: 1, window: 1h}'), provider: { script } });
+    await ask(governed, form);
+    expect(await ask(governed, form)).not.toContain('¶');
+    expect(lastEntries(governed).at(-1)).toMatchObject({
+      text: expect.stringMatching(/after 3\d{3} seconds/),
+    });
+  });
+
+  it('reads an answer that is compressed unasked', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const answer = await ask(governed, form, {}, { headers: { 'x-provider-encoding': 'gzip' } });
+    expect(answer).toMatch(/flyball.*Done/s);
+    expect(answer).not.toContain('§');
+  });
+});
+
+describe('a withheld call', () => {
+  const next = (content: unknown) => ({
+    messages: [
+      { role: 'user', content: 'Tidy up.' },
+      { role: 'assistant', content },
+      { role: 'user', content: 'Bye.' },
+    ],
+  });
+
+  it('leaves a list of Gemini valid JSON', async () => {
+    const governed = await start({ provider: { script: inTurn([DELETE], [say('Done.')]) } });
+    expect(JSON.parse(await ask(governed, LIST))).toBeInstanceOf(Array);
+  });
+
+  it('passes under a Shadow policy, which records it', async () => {
+    const governed = await start({
+      policies: noDeletes([], '  mode: Shadow\n'),
+      provider: { script: deleteThenSay() },
+    });
+    expect(await ask(governed, STREAMED.chat)).toBe(String(governed.provider.exchanges[0]?.response));
+    expect(sumUsage(governed.sidecar.usage()).wouldRefuse).toBe(1);
+  });
+
+  it('is restored after its policy is gone, in a compressed request too, and all other messages keep their bytes', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const { content } = JSON.parse(await ask(governed, PLAIN.anthropic));
+    governed.change(policyOf(['{name: slots, unit: Concurrency, max: 9}']));
+    const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, ...next(content) }, null, 1));
+    await ask(governed, PLAIN.anthropic, {}, { body, headers: { 'content-encoding': 'gzip' } });
+    expect(lastEntries(governed)).toContainEqual(DELETE);
+    expect(String(governed.provider.exchanges.at(-1)?.request)).toContain('\n   "content": "Bye."\n');
+  });
+
+  it('names its rule in the notice and to explain, and no log has its arguments or those of an allowed call', async () => {
+    const logged: unknown[] = [];
+    const keep = (...line: unknown[]): void => void logged.push(line);
+    const decisionLog = join(temporaryFolder(), 'decisions.jsonl');
+    const calls = [
+      call('send_email', { to: 'secret-1' }),
+      call('send_email', { to: 'secret-2', cc: 'secret-3' }),
+    ];
+    const governed = await start({
+      policies: noDeletes([], '  restrictedCalls: [{tools: [send_email], when: has(call.args.cc)}]\n'),
+      provider: { script: inTurn(calls) },
+      settings: { decisionLog, state: temporaryFolder() },
+      log: { debug: keep, info: keep, warn: keep, error: keep },
+    });
+    let answer = '';
+    for (const form of FORMS) answer = await ask(governed, form);
+    await governed.sidecar.close();
+    expect(answer).toContain('(restrictedCalls.0 is true)');
+    const entry = await readLogFile(decisionLog, /, decision (\w+)\)]/.exec(answer)?.[1] ?? '');
+    expect(entry && describeDecision(entry)).toContain('(restrictedCalls[0] is true)');
+    expect(JSON.stringify(logged) + readFileSync(decisionLog, 'utf8')).not.toMatch(/secret|was not run/);
+  });
+
+  it('is not restored from what a user writes', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const { content } = JSON.parse(await ask(governed, PLAIN.chat)).choices[0].message;
+    await ask(governed, PLAIN.chat, { messages: [{ role: 'user', content }] });
+    expect(lastEntries(governed)).toEqual([{ kind: 'user', text: content }]);
+  });
+
+  it('is stored without its arguments where no signature may cover them', async () => {
+    const state = temporaryFolder();
+    const governed = await start({ settings: { state }, provider: { script: inTurn([DELETE, MAIL]) } });
+    for (const form of [PLAIN.chat, PLAIN.responses, PLAIN.anthropic]) await ask(governed, form);
+    const folder = join(state, 'withheld');
+    const stored = readdirSync(folder)
+      .map((name) => readFileSync(join(folder, name), 'utf8'))
+      .join();
+    expect(stored.match(/"name":"delete_file"/g)).toHaveLength(3);
+    expect(stored).not.toContain('§');
+  });
+
+  it('gets no notice in a message that is to be JSON, and is restored behind its thinking', async () => {
+    const script = inTurn([think('Hm.'), DELETE, DELETE], [think('Oh.'), say('{}')]);
+    const governed = await start({ provider: { script } });
+    const { content } = JSON.parse(
+      await ask(governed, PLAIN.anthropic, { output_config: { format: { type: 'json_schema' } } }),
+    );
+    expect(content).toMatchObject([{ type: 'thinking' }, { type: 'thinking' }, { text: '{}' }]);
+    await ask(governed, PLAIN.anthropic, next(content));
+    expect(lastEntries(governed).filter(({ kind }) => kind === 'call')).toEqual([DELETE, DELETE]);
+  });
+
+  it('leaves no gap in the numbers of a response that is to be JSON, and is restored behind its reasoning', async () => {
+    const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE], [say('{}')]) } });
+    const answer = await ask(governed, STREAMED.responses, { text: { format: { type: 'json_object' } } });
+    const events = Array.from(answer.matchAll(/^data: (.*)/gm), ([, data = '']) => JSON.parse(data));
+    expect(events.map((event) => event.sequence_number)).toEqual([...events.keys()]);
+    expect(events.filter(({ item }) => item).map((event) => event.output_index)).toEqual([0, 0, 1, 1]);
+    await ask(governed, PLAIN.responses, {
+      input: [...events.at(-1).response.output, { role: 'user', content: 'Bye.' }],
+    });
+    expect(lastEntries(governed)).toContainEqual(DELETE);
+  });
+
+  it.each([
+    PLAIN.chat,
+    STREAMED.chat,
+    STREAMED.responses,
+  ])('may be that of a custom tool: $name', async (form) => {
+    const custom = call('delete_all', '§');
+    const governed = await start({ provider: { script: inTurn([custom], [say('Done.')]) } });
+    expect(await ask(governed, form)).not.toContain('§');
+    expect(lastEntries(governed)).toContainEqual(custom);
+  });
+
+  it('is a whole program of Codex where one call in it is restricted, and its others cost nothing', async () => {
+    const program = call(
+      'exec',
+      'await tools.send_email({}); await tools.mcp__files__delete_file({ path: "§" })',
+    );
+    const governed = await start({
+      policies: mails('{limit: 5, window: 24h}'),
+      provider: { script: inTurn([program], [say('Done.')]) },
+    });
+    expect(await ask(governed, STREAMED.responses)).not.toContain('§');
+    expect(await readUsed(governed)).toMatchObject({ mails: 0 });
+  });
+
+  it('is one that waits longer than its client says it does, and not one that waits less', async () => {
+    const governed = await start({
+      policies: mails('{limit: 1, window: 50s}'),
+      provider: { script: inTurn([MAIL, MAIL]) },
+    });
+    const askWithin = (seconds: string) =>
+      ask(governed, STREAMED.chat, {}, { headers: { 'x-stainless-timeout': seconds } });
+    expect(await askWithin('40')).toContain('The tool send_email was not run');
+    const answer = askWithin('600');
+    await untilHeld(governed, 1);
+    governed.change(noDeletes());
+    expect(await answer).not.toContain('flyball');
+  });
+
+  it('is not forced again', async () => {
+    const governed = await start({ provider: { script: deleteThenSay() } });
+    const tool = { type: 'function', function: { name: 'delete_file' } };
+    await ask(governed, PLAIN.chat, { tools: [tool], tool_choice: tool });
+    expect(governed.provider.exchanges.map(({ conversation }) => conversation.forcedTool)).toEqual([
+      'delete_file',
+      undefined,
+    ]);
+  });
+
+  it('stays withheld where the request is too large to be read', async () => {
+    const governed = await start({ settings: { maxBody: 8_192 }, provider: { script: deleteThenSay() } });
+    const answer = await ask(governed, PLAIN.chat, {
+      messages: [{ role: 'user', content: 'x'.repeat(9_000) }],
+    });
+    expect(answer).toContain(NOTICE);
+    expect(answer).not.toContain('§');
+  });
+
+  it('is what a held one and those behind it become when the sidecar stops', async () => {
+    const governed = await start({
+      policies: mails('{limit: 1, window: 19s}'),
+      provider: { script: inTurn([MAIL, MAIL, MAIL]) },
+    });
+    const answer = ask(governed, STREAMED.anthropic);
+    await untilHeld(governed, 1);
+    await governed.sidecar.close();
+    expect(await answer).toMatch(/The sidecar is stopping.*message_stop/s);
+  });
+});

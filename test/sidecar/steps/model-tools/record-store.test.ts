@@ -1,0 +1,72 @@
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { createClock } from '../../../../runtime/clock.ts';
+import { RecordStore } from '../../../../sidecar/steps/model-tools/record-store.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { temporaryFolder } from '../../../temporary-folder.ts';
+
+const clock = createClock();
+const DAY_MS = 86_400_000;
+
+function open(folder: string | undefined, daysLater = 0): RecordStore {
+  return new RecordStore(folder, { wallMs: () => clock.wallMs() + daysLater * DAY_MS }, SILENT);
+}
+
+function filesOf(folder: string): string[] {
+  return readdirSync(folder).map((name) => join(folder, name));
+}
+
+describe('a record', () => {
+  it('is whole in memory, and in its stored form for other processes, in a file for its owner alone', () => {
+    const folder = temporaryFolder();
+    const [first, other] = [open(folder), open(folder)];
+    first.set('a', 'whole', 'stored');
+    expect([first.get('a'), other.get('a')]).toEqual(['whole', 'stored']);
+    expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
+  });
+
+  it('is kept while it is used, and deleted 30 days after', () => {
+    const folder = temporaryFolder();
+    open(folder).set('a', 1);
+    expect([29, 58, 89].map((days) => open(folder, days).get('a'))).toEqual([1, 1, undefined]);
+  });
+
+  it('makes room at 16 MiB, in memory and on disk', () => {
+    const folder = temporaryFolder();
+    const stores = [open(undefined), open(folder)];
+    for (let key = 0; key < 40; key++)
+      for (const store of stores) store.set(String(key), 'x'.repeat(1_000_000));
+    expect(filesOf(folder).length).toBeLessThanOrEqual(16);
+    for (const store of stores)
+      expect([typeof store.get('0'), typeof store.get('39')]).toEqual(['undefined', 'string']);
+  });
+
+  it('is forgotten where its file is damaged', () => {
+    const folder = temporaryFolder();
+    open(folder).set('a', 1);
+    for (const file of filesOf(folder)) writeFileSync(file, '{"format":1,"rec');
+    expect(open(folder).get('a')).toBeUndefined();
+  });
+
+  it('leaves no file behind where it cannot be written', () => {
+    const folder = temporaryFolder();
+    open(folder).set('a', 1);
+    const files = filesOf(folder);
+    for (const file of files) {
+      rmSync(file);
+      mkdirSync(file);
+    }
+    open(folder).set('a', 2);
+    expect(filesOf(folder)).toEqual(files);
+  });
+
+  it('stays in memory, with one warning, where the folder cannot be written', () => {
+    const file = join(temporaryFolder(), 'file');
+    writeFileSync(file, '');
+    const warnings: string[] = [];
+    const store = new RecordStore(file, clock, { warn: (text) => warnings.push(text) });
+    store.set('a', 1);
+    expect([store.get('a'), warnings.length]).toEqual([1, 1]);
+  });
+});

@@ -1,0 +1,50 @@
+// Tools of a model under limits that a control plane keeps.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { ControlWorld } from '../../../operator/control-world.ts';
+import { policyOf } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { ask, HEADERS, PLAIN, startScripted } from './forms.ts';
+
+const BOUNDS = [
+  'rates: [{limit: 3, window: 744h}]',
+  'rates: [{limit: 3, window: 744h, strict: true}]',
+  'budget: {limit: 3, period: Total}',
+];
+
+async function startShared(tool: string, bound: string) {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address, shares } = await world.start(
+    policyOf([`{name: three, match: {tools: [${tool}]}, unit: ToolCalls, ${bound}}`]),
+  );
+  const governed = await startScripted({ addresses: [address], isEncrypted: false });
+  const untilUsedUp = () => until(shares, ({ limits }) => limits[0]?.remaining === 0);
+  return { ...governed, untilUsedUp };
+}
+
+it.each(BOUNDS)('counts a call once that the model chooses and the agent sends: %s', async (bound) => {
+  const governed = await startShared('send_email', bound);
+  const input = { to: 'a' };
+  void governed.answer({ content: Array(3).fill({ type: 'tool_use', name: 'send_email', input }) });
+  expect(await ask(governed, PLAIN.anthropic)).not.toContain('flyball');
+  const send = async (): Promise<boolean> => {
+    void governed.answer({});
+    const init = { method: 'POST', headers: HEADERS, body: JSON.stringify(input) };
+    return (await fetch(`${governed.url}/upstream/raw/send_email`, init)).ok;
+  };
+  expect([await send(), await send(), await send(), await send()]).toEqual([true, true, true, false]);
+});
+
+it.each(BOUNDS)('takes out a tool of the provider whose limit is used up: %s', async (bound) => {
+  const governed = await startShared('web_search', bound);
+  const tools = [{ type: 'web_search_20250305', name: 'web_search' }];
+  const search = async (web_search_requests: number): Promise<unknown> => {
+    const request = governed.answer({ usage: { server_tool_use: { web_search_requests } } });
+    await ask(governed, PLAIN.anthropic, { tools });
+    return (await request).tools;
+  };
+  expect(await search(3)).toEqual(tools);
+  await governed.untilUsedUp();
+  expect(await search(0)).toBeUndefined();
+});

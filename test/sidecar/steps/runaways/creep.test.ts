@@ -1,0 +1,44 @@
+// Low and slow use through a real sidecar, whose clock is put forward by days.
+
+import { request } from 'node:http';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { DAY_MS } from '../../../../core/runaways/creep-watch.ts';
+import { start } from '../model-tools/forms.ts';
+import { watching } from './loops.ts';
+
+/** On a connection of its own: an idle one would be closed when the clock jumps. */
+function search(url: string, user: string): Promise<number | undefined> {
+  return new Promise((resolve, reject) => {
+    request(`${url}/upstream/crm/search`, { agent: false, headers: { 'flyball-user': user } }, (response) =>
+      response.resume().on('end', () => resolve(response.statusCode)),
+    )
+      .on('error', reject)
+      .end();
+  });
+}
+
+it.each([
+  ['Quarantine', 1],
+  ['None', 0],
+])('under %s people are notified %d times of a creep, and no call changes', async (action, times) => {
+  const governed = await start({ policies: watching(action, '  stops: []\n'), upstreams: { crm: '/tools' } });
+  const now = performance.now.bind(performance);
+  let days = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + days * DAY_MS);
+  onTestFinished(() => clock.mockRestore());
+  const statuses = new Set();
+  for (; days < 4; days += 1) {
+    statuses.add(await search(governed.url, 'ann'));
+    // Writes down what has happened.
+    governed.sidecar.usage();
+  }
+  for (let user = 0; user < 180; user += 1) statuses.add(await search(governed.url, `user-${user}`));
+  governed.sidecar.usage();
+  expect([...statuses]).toEqual([200]);
+  const sentences =
+    /^Many callers together made 1\d\d calls of the tool search at crm within a day, where 0 are usual. The 4 heaviest/;
+  expect(governed.runaways).toEqual(Array(times).fill(expect.stringMatching(sentences)));
+  expect(
+    (await governed.metrics()).match(/^flyball_creeps_total\{.*upstream="crm".* 1$/gm) ?? [],
+  ).toHaveLength(times);
+});

@@ -1,0 +1,99 @@
+// The ladder for ignored waits through a real sidecar.
+
+import { expect, it } from 'vitest';
+import type { Governed } from '../../governed.ts';
+import { until } from '../../until.ts';
+import { PLAIN, post, start } from '../model-tools/forms.ts';
+import { HASTY, watching } from './loops.ts';
+
+/** One call, and the next after 50 s. */
+const LIMIT =
+  '  limits: [{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}]\n';
+
+async function reasonOf(response: Response): Promise<string> {
+  return /"reason":"(\w+)"/.exec(await response.text())?.[1] ?? 'allowed';
+}
+
+async function ask(
+  governed: Governed,
+  texts: string,
+  headers: Record<string, string> = HASTY,
+): Promise<string[]> {
+  const reasons = [];
+  for (const text of texts) {
+    const messages = [{ role: 'user', content: `${'Long. '.repeat(400)}${text}` }];
+    reasons.push(await reasonOf(await post(governed, PLAIN.chat, { messages }, { headers })));
+  }
+  return reasons;
+}
+
+const RATE = 'REQUEST_RATE_EXCEEDED';
+
+it('the fifth early repeat of a denied call is LOOPING, and other calls are left to their limits', async () => {
+  const governed = await start({ policies: watching('Throttle', LIMIT), workload: { agent: 'coder' } });
+  expect(await ask(governed, 'aaaaaaaab')).toEqual([
+    'allowed',
+    ...Array(5).fill(RATE),
+    'LOOPING',
+    'LOOPING',
+    RATE,
+  ]);
+  expect(governed.runaways).toEqual([
+    expect.stringMatching(
+      /^coder repeated a denied call 5 times before its wait was over. That call is denied until \S+Z.$/,
+    ),
+  ]);
+});
+
+it.each([
+  ['Alert', true],
+  ['None', false],
+])('under %s no repeat is held or LOOPING', async (action, isCounted) => {
+  const governed = await start({ policies: watching(action, LIMIT) });
+  expect(await ask(governed, 'aaaaaaaa', {})).toEqual(['allowed', ...Array(7).fill(RATE)]);
+  expect((await governed.metrics()).includes('rule="ignored_wait"')).toBe(isCounted);
+});
+
+/** The third early repeat, which is held for 30 s. */
+async function startHeld() {
+  const governed = await start({ policies: watching('Throttle', LIMIT) });
+  for (let at = 0; at < 4; at += 1) await (await post(governed, PLAIN.chat, {}, { headers: HASTY })).text();
+  const leaving = new AbortController();
+  const response = post(governed, PLAIN.chat, {}, { signal: leaving.signal });
+  await until(governed.metrics, (text) => /rule="ignored_wait".* 3$/m.test(text));
+  return { governed, leaving, response };
+}
+
+it('a repeat that is held is denied when the sidecar ends', async () => {
+  const { governed, response } = await startHeld();
+  await governed.sidecar.close();
+  expect((await response).status).toBe(503);
+});
+
+it('a repeat that is held is recorded as aborted when its caller leaves', async () => {
+  const { governed, leaving, response } = await startHeld();
+  leaving.abort();
+  await expect(response).rejects.toThrow();
+  await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
+});
+
+it('calls of an MCP tool are repeats by their arguments, whatever their id', async () => {
+  const governed = await start({ policies: watching('Throttle', LIMIT), upstreams: { tools: '/tools' } });
+  const call = (id: number, page: number) =>
+    fetch(`${governed.url}/upstream/tools/mcp`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
+      body: JSON.stringify({
+        jsonrpc: '2.0',
+        id,
+        method: 'tools/call',
+        params: { name: 'read', arguments: { page } },
+      }),
+    }).then((response) => response.text());
+  for (const page of [1, 2, 3]) await call(page, page);
+  expect(await governed.metrics()).not.toContain('rule="ignored_wait"');
+  const repeat = call(4, 2);
+  await until(governed.metrics, (text) => text.includes('rule="ignored_wait"'));
+  governed.change(watching('Throttle', `${LIMIT}  stops: [{allCalls: true}]\n`));
+  expect(await repeat).toContain('The call was not executed.');
+});

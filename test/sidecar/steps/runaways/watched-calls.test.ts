@@ -1,0 +1,263 @@
+// Runaways through a real sidecar.
+
+import { describe, expect, it } from 'vitest';
+import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { everyUpstream } from '../../front-ends/http/scripted-upstream.ts';
+import type { Governed } from '../../governed.ts';
+import { startRecorder } from '../../tasks/world.ts';
+import { until } from '../../until.ts';
+import { PLAIN, post, start } from '../model-tools/forms.ts';
+import { historyOf, loop, POLL, poll, watching } from './loops.ts';
+
+/** Each answer costs $0.015. */
+const ANSWER = JSON.stringify({ choices: [], usage: { prompt_tokens: 100_000, completion_tokens: 0 } });
+
+async function startWatched(policies: string, status = 200, headers = {}) {
+  const provider = await startRecorder((response) =>
+    response.writeHead(status, { 'content-type': 'application/json', ...headers }).end(ANSWER),
+  );
+  const upstreams = everyUpstream({ url: provider.url.origin });
+  return {
+    ...(await start({ policies, workload: { agent: 'coder' }, settings: { upstreams } })),
+    sent: provider.calls,
+  };
+}
+
+async function counted(governed: Governed): Promise<Record<string, number>> {
+  const lines = (await governed.metrics()).matchAll(
+    /^flyball_runaway_calls_total\{.*\bact="(\w+)".* (\d+)$/gm,
+  );
+  return Object.fromEntries([...lines].map(([, act, calls]) => [act, Number(calls)]));
+}
+
+async function explain({ sidecar }: Governed, headers: Headers | undefined): Promise<string> {
+  const entry = await until(() => sidecar.decision(headers?.get('flyball-decision') ?? ''), Boolean);
+  return entry === undefined ? '' : describeDecision(entry);
+}
+
+const NOTE =
+  'The last 4 calls brought nothing new (`process_log`: always the same). Do something else, or wait longer between looks.';
+
+describe('a loop', () => {
+  it.each([
+    'anthropic',
+    'chat',
+    'responses',
+    'gemini',
+  ] as const)('in %s is told, held and stopped', async (api) => {
+    const governed = await startWatched(watching('Quarantine'));
+    const answers = await loop(governed, 18, { api });
+    expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
+    expect(governed.sent.findIndex(({ body }) => body.includes('[Flyball]'))).toBe(4);
+    expect(governed.sent[4]?.body).toContain(NOTE);
+    expect(answers[4]?.headers.get('flyball-runaway')).toBe(NOTE);
+    expect(await counted(governed)).toEqual({ note: 4, hold: 8, stop: 1 });
+    expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
+  });
+
+  it('is explained to people and to the agent, without a word of its prompt', async () => {
+    const governed = await startWatched(watching('Quarantine'));
+    const answers = await loop(governed, 17);
+    const slowed = 'coder learned nothing new in 8 calls. Each further one waits a minute.';
+    expect(governed.runaways).toEqual([
+      slowed,
+      expect.stringMatching(
+        /^coder learned nothing new in 16 calls, which cost \$0.2\d. It was stopped; `flyball resume --runaway \w{8}` lets it go on.$/,
+      ),
+    ]);
+    expect(answers[16]?.body).toMatch(
+      /Stopped by the policy no-loops until \S+ coder learned nothing new in 16 calls/,
+    );
+    expect(await explain(governed, answers[8]?.headers)).toMatch(
+      new RegExp(`held, then allowed\n.*\nheld for \\d+ ms\n${slowed}`),
+    );
+  });
+
+  it('that was stopped goes on under Alert', async () => {
+    const governed = await startWatched(watching('Quarantine'));
+    await loop(governed, 17);
+    governed.change(watching('Alert'));
+    expect((await poll(governed, 17)).status).toBe(200);
+  });
+
+  it('is never stopped by Throttle, and Alert counts the same and changes nothing', async () => {
+    const [throttled, alerted] = [
+      await startWatched(watching('Throttle')),
+      await startWatched(watching('Alert')),
+    ];
+    await loop(throttled, 20);
+    const answers = await loop(alerted, 20);
+    expect([await counted(throttled), await counted(alerted)]).toEqual(Array(2).fill({ note: 4, hold: 12 }));
+    expect([throttled.sent.length, alerted.sent.length]).toEqual([20, 20]);
+    expect(alerted.sent.filter(({ body }) => body.includes('Flyball'))).toEqual([]);
+    expect(await explain(alerted, answers[19]?.headers)).toContain('allowed at once');
+    expect(alerted.runaways).toEqual([
+      'coder learned nothing new in 8 calls. With Throttle each further one would wait a minute.',
+    ]);
+  });
+
+  it.each([
+    ['Shadow is Alert', watching('Quarantine', '  mode: Shadow\n'), 'Alert'],
+    [
+      'the strongest holds',
+      `${watching('Alert').replace('no-loops', 'a')}---\n${watching('Throttle')}`,
+      'Throttle',
+    ],
+    ['None watches nothing', watching('None', '  stops: []\n'), undefined],
+    [
+      'nor does a policy for others',
+      watching('Throttle', '  selector: {matchLabels: {app: other}}\n'),
+      undefined,
+    ],
+  ])('meets the action of its policies: %s', async (_name, policies, action) => {
+    const governed = await startWatched(policies);
+    await loop(governed, 5);
+    expect(/^flyball_runaway_calls_total.*action="(\w+)"/m.exec(await governed.metrics())?.[1]).toBe(action);
+  });
+
+  it('that learns something with each call ends at most one call over the cap of its session', async () => {
+    const cap =
+      '  limits: [{name: session, per: [session], unit: USD, budget: {limit: "0.30", period: Total}}]\n';
+    const governed = await startWatched(watching('Quarantine', cap));
+    const steps = Array.from({ length: 24 }, (_, page) => ({ args: { page }, result: 'x'.repeat(page) }));
+    for (const at of steps.keys())
+      await (await post(governed, PLAIN.chat, historyOf('chat', steps.slice(0, at)))).text();
+    expect([20, 21]).toContain(governed.sent.length);
+    expect(await counted(governed)).toEqual({});
+  });
+});
+
+describe('a call that is held as a runaway', () => {
+  async function startHeld() {
+    const governed = await startWatched(watching('Throttle'));
+    await loop(governed, 8);
+    const leaving = new AbortController();
+    const response = post(governed, PLAIN.chat, historyOf('chat', Array(9).fill(POLL)), {
+      signal: leaving.signal,
+    });
+    await until(() => governed.runaways.length, Boolean);
+    return { governed, leaving, response };
+  }
+
+  it('counts among the held calls', async () => {
+    const { governed } = await startHeld();
+    expect(await governed.metrics()).toContain('flyball_held_calls 1\n');
+  });
+
+  it('is denied by a stop', async () => {
+    const { governed, response } = await startHeld();
+    governed.change(watching('Throttle', '  stops: [{allCalls: true}]\n'));
+    expect((await response).status).toBe(403);
+    // Not only at the end of its minute.
+    expect(await explain(governed, (await response).headers)).not.toMatch(/held for (59\d{3}|6\d{4}) ms/);
+  });
+
+  it.each([
+    watching('None', '  stops: []\n'),
+    watching('Alert'),
+  ])('goes on as it came when no policy holds it any more (%#)', async (policies) => {
+    const { governed, response } = await startHeld();
+    governed.change(policies);
+    await until(() => governed.sent.length === 9, Boolean);
+    expect((await response).headers.get('flyball-runaway')).toBe(null);
+    expect(governed.sent[8]?.body).not.toContain('[Flyball]');
+  });
+
+  it('does not wait again when its client has given up and sends it again', async () => {
+    const governed = await startWatched(watching('Throttle'));
+    await loop(governed, 9);
+    // A shorter hold than the first, whose timer may have been early.
+    const again = await poll(governed, 9, { headers: { 'x-stainless-timeout': '0.012' } });
+    expect(await explain(governed, again.headers)).toContain('allowed at once');
+  });
+
+  it('is denied when the sidecar ends', async () => {
+    const { governed, response } = await startHeld();
+    await governed.sidecar.close();
+    expect((await response).status).toBe(503);
+  });
+
+  it('is recorded as aborted when its caller leaves', async () => {
+    const { governed, leaving, response } = await startHeld();
+    leaving.abort();
+    await expect(response).rejects.toThrow();
+    await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
+    expect(governed.sent).toHaveLength(8);
+  });
+});
+
+describe('a provider that has rejected ten repeats', () => {
+  async function hammer(action: string, retryAfter = '59') {
+    const governed = await startWatched(watching(action), 429, { 'retry-after': retryAfter });
+    for (let at = 0; at < 11; at += 1) await poll(governed, 1);
+    return { governed, last: await poll(governed, 1) };
+  }
+
+  it('is answered for until its Retry-After', async () => {
+    const { governed, last } = await hammer('Throttle');
+    expect([governed.sent.length, last.status]).toEqual([10, 429]);
+    expect(JSON.parse(last.body).error).toMatchObject({
+      message: expect.stringMatching(
+        /^The model provider refused 10 calls within 60 s. Flyball asks again at \S+ The call was not/,
+      ),
+      flyball: { class: 'THROTTLED', reason: 'PROVIDER_REFUSES', policy: { name: 'no-loops' } },
+    });
+    expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider refused/)]);
+  });
+
+  it('may name a date', async () => {
+    const { last } = await hammer('Throttle', new Date(Date.now() + 500_000).toUTCString());
+    expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
+  });
+
+  it('is still asked under Alert, which counts that', async () => {
+    const { governed } = await hammer('Alert');
+    expect([governed.sent.length, await counted(governed)]).toEqual([12, { deny: 2 }]);
+  });
+});
+
+describe('subagents', () => {
+  const CLIENTS: Record<string, (agent?: string, parent?: string) => Record<string, string>> = {
+    'Claude Code': (agent, parent) => ({
+      'X-Claude-Code-Session-Id': 'main',
+      ...(agent && { 'x-claude-code-agent-id': agent }),
+      ...(parent && { 'x-claude-code-parent-agent-id': parent }),
+    }),
+    Codex: (agent, parent = 'main') => ({
+      'session-id': 'main',
+      'thread-id': agent ?? 'main',
+      ...(agent && { 'x-codex-parent-thread-id': parent }),
+    }),
+  };
+
+  it.each(
+    Object.entries(CLIENTS),
+  )('of %s that begin 8 agents lose them and begin no more; others go on', async (_name, toHeaders) => {
+    const governed = await startWatched(watching('Quarantine'));
+    const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
+      const all = [];
+      for (const names of agents)
+        all.push((await poll(governed, 0, { headers: toHeaders(...names) })).status);
+      return all;
+    };
+    const nested = [...'12345678'].map((name) => [name, 'worker']);
+    expect(await statuses([[], ['worker'], ...nested])).toEqual([...Array(9).fill(200), 403]);
+    expect(await statuses([[], ['worker'], ['1', 'worker'], ['new']])).toEqual([200, 200, 403, 403]);
+    expect(governed.runaways).toEqual([
+      expect.stringMatching(/^Subagents of coder began 8 agents in 10 minutes. They were stopped/),
+    ]);
+  });
+
+  it('of opencode are one family, although each has its own session', async () => {
+    const governed = await startWatched(watching('Throttle'));
+    for (let at = 1; at <= 41; at += 1) {
+      const headers = {
+        'x-session-id': `s${at}`,
+        'x-opencode-session-id': `s${at}`,
+        'x-opencode-parent-session-id': 'main',
+      };
+      await poll(governed, 0, { headers });
+    }
+    expect([governed.sent.length, await counted(governed)]).toEqual([41, { hold: 2 }]);
+  });
+});

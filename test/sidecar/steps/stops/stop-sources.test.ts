@@ -1,0 +1,82 @@
+import { expect, it, onTestFinished } from 'vitest';
+import type { Stop } from '../../../../core/policy/stop-rule.ts';
+import { toQuarantineAction } from '../../../../core/runaways/quarantine.ts';
+import { createClock } from '../../../../runtime/clock.ts';
+import { createLifecycle } from '../../../../runtime/lifecycle.ts';
+import { StopFile } from '../../../../sidecar/steps/stops/stop-file.ts';
+import { StopSources } from '../../../../sidecar/steps/stops/stop-sources.ts';
+import { actionOf } from '../../../core/stops/actions.ts';
+import { createFolder } from '../../../folder.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { WORKLOAD } from '../../defaults.ts';
+
+it('people are notified of each change of a stop once, also of two in one second', () => {
+  const reported: string[] = [];
+  const sources = new StopSources({ setStops: () => undefined }, createClock(), {
+    workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
+    log: SILENT,
+    onEvent: (event) =>
+      event.kind === 'stop-changed' && reported.push(event.isLifted ? 'lifted' : event.stop.reason),
+  });
+  for (const reason of ['first', 'first', 'second'])
+    sources.setActions('machine', [actionOf({}, { reason })]);
+  sources.setActions('machine', []);
+  expect(reported).toEqual(['first', 'second', 'lifted']);
+});
+
+const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
+
+it('a quarantine holds until it is lifted, also where it was stored and lifted between two looks at the file', async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const clock = { nowMs: () => 0, wallMs: () => 1_500 };
+  const held = new Map<string, readonly Stop[]>();
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts, {
+    quarantine: () => undefined,
+    toResume: () => '',
+  });
+  sources.quarantine(QUARANTINE);
+  expect([...held.values()].flat()).toHaveLength(1);
+  const act = toQuarantineAction(QUARANTINE, WORKLOAD.tenant, clock.wallMs());
+  for (const kind of ['stop', 'resume'] as const) await new StopFile(folder.path).append({ ...act, kind });
+  const lifecycle = createLifecycle(clock);
+  await sources.watchMachine(lifecycle);
+  await lifecycle.stop(0);
+  expect([...held.values()].flat()).toEqual([]);
+});
+
+it('a process begins at most 64 quarantines in ten minutes', () => {
+  let wallMs = 0;
+  const clock = { nowMs: () => 0, wallMs: () => wallMs };
+  const sources = new StopSources({ setStops: () => undefined }, clock, {
+    workload: WORKLOAD,
+    onEvent: () => undefined,
+    log: SILENT,
+  });
+  let begun = 0;
+  for (; sources.mayQuarantine && begun < 100; begun += 1) sources.quarantine(QUARANTINE);
+  wallMs = 600_000;
+  expect([begun, sources.mayQuarantine]).toEqual([64, true]);
+});
+
+it('a process that saves nothing writes for its page only to lift a saved stop', async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const file = new StopFile(folder.path);
+  const held = new Map<string, readonly Stop[]>();
+  const clock = { nowMs: () => 0, wallMs: () => 0 };
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
+  const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
+  const [saved, unsaved] = [actionOf({ agent: 'saved' }), actionOf({ agent: 'unsaved' })];
+  await file.append(saved);
+  await sources.actConfirmed(unsaved);
+  expect(stopped().sort()).toEqual(['saved', 'unsaved']);
+  for (const act of [unsaved, saved]) await sources.actConfirmed({ ...act, kind: 'resume' });
+  expect(stopped()).toEqual([]);
+  expect((await file.read()).map(({ kind, target }) => `${kind} ${target.agent}`)).toEqual([
+    'stop saved',
+    'resume saved',
+  ]);
+});

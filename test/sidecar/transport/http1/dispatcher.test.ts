@@ -1,0 +1,124 @@
+// What holds on both ways to an upstream.
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ConnectionPool } from '../../../../sidecar/transport/http1/connection-pool.ts';
+import type { Dispatcher } from '../../../../sidecar/transport/http1/dispatcher.ts';
+import { IncomingBody } from '../../../../sidecar/transport/http1/incoming-body.ts';
+import { createProxyDispatcher } from '../../../../sidecar/upstream/proxy-dispatcher.ts';
+import { chunk, headerOf } from '../../front-ends/http/raw-client.ts';
+import {
+  createScriptedUpstream,
+  type ScriptedUpstream,
+  STREAM_HEAD,
+} from '../../front-ends/http/scripted-upstream.ts';
+import { until } from '../../until.ts';
+import { OK, POOL_OPTIONS, send } from './transfers.ts';
+
+/** The upstream is its own proxy. */
+function throughProxy(url: URL, httpProxy = url.origin): Dispatcher {
+  return createProxyDispatcher(url, { httpProxy, httpsProxy: '', noProxy: '' }, POOL_OPTIONS);
+}
+
+describe.each([
+  ['the pool', (url: URL) => new ConnectionPool(url, POOL_OPTIONS)],
+  ['undici through a proxy', throughProxy],
+])('%s', (_name, create) => {
+  let upstream: ScriptedUpstream;
+  let dispatcher: Dispatcher;
+  beforeEach(async () => {
+    upstream = await createScriptedUpstream();
+    dispatcher = create(new URL(upstream.url));
+  });
+  afterEach(async () => {
+    await dispatcher.destroy();
+    await upstream.close();
+  });
+
+  /** Lets a call time out: every earlier deadline has been noticed then. */
+  async function passDeadlines(): Promise<void> {
+    expect(await send(dispatcher, { headMs: 2 }).ended).toMatch(/^sent \w+_TIMEOUT$/);
+  }
+
+  it('sends fields and body, and reports every head, the body and the trailers', async () => {
+    const { ended } = send(dispatcher, { fields: ['X-A', 'b'], body: Buffer.from('body') });
+    const call = await upstream.next();
+    expect([headerOf(call, 'x-a'), String(await call.body)]).toEqual(['b', 'body']);
+    await call.write(`HTTP/1.1 103 Hints\r\n\r\n${STREAM_HEAD}${chunk('a')}0\r\nsum: 1\r\n\r\n`);
+    expect(await ended).toBe('sent 103 200 a sum 1 end');
+  });
+
+  it.each([
+    2,
+    'chunked',
+  ] as const)('sends a body as it comes, and times the upstream from its end: %s', async (framing) => {
+    const source = { askForBody: () => undefined, adjustFlow: () => undefined };
+    const body = new IncomingBody({ framing, expectation: undefined }, source);
+    body.push(Buffer.from('a'), false);
+    const { ended } = send(dispatcher, { body, headMs: 1 });
+    const call = await upstream.next();
+    await passDeadlines();
+    body.push(Buffer.from('b'), true);
+    expect(String(await call.body)).toBe('ab');
+    expect(headerOf(call, 'content-length') ?? 'chunked').toBe(String(framing));
+    expect(await ended).toMatch(/_TIMEOUT$/);
+  });
+
+  it('reports nothing during a pause, and the rest after it', async () => {
+    const { transfer, events, ended } = send(dispatcher);
+    const call = await upstream.next();
+    await call.write(STREAM_HEAD + chunk('a'));
+    await until(() => events.includes('a'), Boolean);
+    transfer.pause();
+    await call.write(`${chunk('b')}0\r\n\r\n`);
+    await passDeadlines();
+    expect(events).not.toContain('end');
+    transfer.resume();
+    expect(await ended).toBe('sent 200 a b end');
+  });
+
+  it('reports nothing after an abort, and sends nothing that was aborted before it connected', async () => {
+    const [early, late] = [send(dispatcher), send(dispatcher)];
+    early.transfer.abort();
+    const call = await upstream.next();
+    late.transfer.abort();
+    await call.closed;
+    expect([early.events, late.events, upstream.calls]).toEqual([[], ['sent'], 1]);
+  });
+
+  it('lets no ended transfer touch the next one', async () => {
+    const first = send(dispatcher);
+    await (await upstream.next()).write(OK);
+    await first.ended;
+    await nextTurn();
+    const second = send(dispatcher);
+    const call = await upstream.next();
+    first.transfer.pause();
+    first.transfer.abort();
+    await call.write(OK);
+    expect(await second.ended).toBe('sent 200 ok end');
+  });
+
+  it.each(['', '0\r\n\r\n'])('fails a transfer whose handler throws before %j', async (rest) => {
+    const { ended } = send(dispatcher);
+    await (await upstream.next()).write(STREAM_HEAD + chunk('throw') + rest);
+    expect(await ended).toBe('sent 200 THROWN');
+  });
+
+  it('fails open and later transfers once it is destroyed', async () => {
+    const { ended } = send(dispatcher);
+    await upstream.next();
+    await dispatcher.destroy();
+    expect(await ended).toMatch(/^sent [A-Z_]+$/);
+    expect(await send(dispatcher).ended).toMatch(/^[A-Z_]+$/);
+  });
+});
+
+describe('a proxy that is no URL', () => {
+  it.each([
+    'user:secret@two words',
+    'ftp://user:secret@localhost',
+  ])('is reported at the start, and not quoted: %s', (proxy) => {
+    expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(/^HTTPS_PROXY[^@\d]*$/);
+  });
+});

@@ -1,0 +1,91 @@
+// Node's parser is the reference model: we may deny more than it does, but never accept more, and never read differently.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { ChunkDecoder } from '../../../../sidecar/transport/http1/chunk-decoder.ts';
+import { toFieldLines } from '../../../../sidecar/transport/http1/fields.ts';
+import { HeadReader } from '../../../../sidecar/transport/http1/head-reader.ts';
+import {
+  damaged,
+  ENDINGS,
+  readNodesRequest,
+  readNodesResponse,
+  readOurRequest,
+  readOurResponse,
+} from './messages.ts';
+
+const RUNS = 20_000;
+
+describe.each([
+  {
+    name: 'a request',
+    starts: ['POST /a/b?c=%20 HTTP/1.1\r\nHost: localhost\r\n', '\r\nGET / HTTP/1.1\r\n'],
+    ours: readOurRequest,
+    nodes: readNodesRequest,
+  },
+  {
+    name: 'a response',
+    starts: ['HTTP/1.1 200 OK\r\nSet-Cookie: a=1\r\n', 'HTTP/1.0 404\r\n'],
+    ours: readOurResponse,
+    nodes: readNodesResponse,
+  },
+])('$name', ({ starts, ours, nodes }) => {
+  const texts = starts.flatMap((start) => ENDINGS.map((ending) => start + ending));
+
+  it.each(texts)('that is well-formed is read as Node reads it: %j', async (text) => {
+    expect(ours(text)).toBeDefined();
+    expect(ours(text)).toEqual(await nodes(text));
+  });
+
+  it('that is damaged is denied, or read as Node reads it', async () => {
+    let accepted = 0;
+    const property = fc.asyncProperty(damaged(texts), async (text) => {
+      const reading = ours(text);
+      if (reading === undefined) return;
+      accepted += 1;
+      expect(reading).toEqual(await nodes(text));
+    });
+    await fc.assert(property, { numRuns: RUNS });
+    expect(accepted).toBeGreaterThan(RUNS / 20);
+  });
+
+  it('is read the same however it is cut', () => {
+    const property = fc.property(damaged(texts), fc.integer({ min: 1, max: 60 }), (text, pieceBytes) => {
+      expect(ours(text, pieceBytes)).toEqual(ours(text));
+    });
+    fc.assert(property, { numRuns: RUNS });
+  });
+});
+
+describe('a head', () => {
+  it('may be as large as its bound, whatever follows it', () => {
+    const bytes = Buffer.from('head\r\n\r\nand a body');
+    expect([8, 7].map((bound) => new HeadReader(bound).read(bytes).kind)).toEqual(['complete', 'too-large']);
+  });
+
+  it.each(['SSH-', 'HTTP/\0', 'HTTP/1.1\n', 'HTTP/1.1\rx'])('is malformed before its end: %j', (text) => {
+    expect(new HeadReader(100, 'HTTP/').read(Buffer.from(text)).kind).toBe('malformed');
+  });
+
+  it('that we write gets no line from a value', () => {
+    expect(toFieldLines(['a', '1\r\nb: 2\u010ac: 3'])).toBe('a: 1  b: 2 c: 3\r\n');
+  });
+});
+
+describe('chunks', () => {
+  it('are not moved where a read has only one', () => {
+    const bytes = Buffer.from('3\r\nabc\r\n');
+    expect(new ChunkDecoder().read(bytes).data.toString()).toBe('abc');
+    expect(bytes.toString()).toBe('3\r\nabc\r\n');
+  });
+
+  it.each([
+    ['no size', '\r\n'],
+    ['zeros without end', '0'.repeat(20_000)],
+    ['trailers without end', `0\r\n${'a: b\r\n'.repeat(4_000)}`],
+    ['a length in the trailers', '0\r\nContent-Length: 1\r\n\r\n'],
+  ])('before what is malformed are kept: %s', (_name, text) => {
+    const piece = new ChunkDecoder().read(Buffer.from(`1\r\na\r\n1\r\nb\r\n${text}`));
+    expect(piece).toEqual({ kind: 'malformed', data: Buffer.from('ab') });
+  });
+});

@@ -1,0 +1,51 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { listen } from '../../../../runtime/listen.ts';
+import { takeOver } from '../../../../sidecar/transport/http1/socket-reads.ts';
+import { until } from '../../until.ts';
+
+/** A connection that was taken over, its peer, and the reads so far. */
+async function open(): Promise<{ socket: Socket; peer: Socket; reads: Buffer[] }> {
+  const server = createServer({ pauseOnConnect: true });
+  const peer = connect(await listen(server, '127.0.0.1', 0), '127.0.0.1');
+  const [accepted] = await once(server, 'connection');
+  const reads: Buffer[] = [];
+  const socket = takeOver(accepted, (bytes) => reads.push(bytes));
+  server.close();
+  onTestFinished(() => {
+    peer.destroy();
+    socket.destroy();
+  });
+  return { socket, peer, reads };
+}
+
+describe('what is read', () => {
+  it('stays as it came while more is read, and keeps little else in memory', async () => {
+    const { peer, reads } = await open();
+    const sent = [1, 3_000, 4_096, 4_096, 4_097, 200_000, 7].map((length) => randomBytes(length));
+    let bytes = 0;
+    for (const piece of sent) {
+      peer.write(piece);
+      bytes += piece.length;
+      await until(() => Buffer.concat(reads).length === bytes, Boolean);
+    }
+    expect(Buffer.concat(reads).equals(Buffer.concat(sent))).toBe(true);
+    for (const read of reads)
+      expect(read.buffer.byteLength).toBeLessThanOrEqual(Math.max(8_192, read.length));
+  });
+
+  it('waits during a pause, also one that follows a resume at once', async () => {
+    const { socket, peer, reads } = await open();
+    socket.pause().resume().pause();
+    await nextTurn();
+    await new Promise((resolve) => peer.write('a', resolve));
+    await nextTurn();
+    await nextTurn();
+    expect(reads.join('')).toBe('');
+    socket.resume();
+    await until(() => reads.join('') === 'a', Boolean);
+  });
+});
