@@ -289,7 +289,7 @@ generate: node_modules/.installed ## regenerate the generated code and pages
 
 .PHONY: generated
 generated: generate ## fail if generated code or a generated page was out of date
-	git diff --exit-code -- docs proto/gen crds helm
+	git diff --exit-code -- docs proto/gen crds helm scripts/biome
 
 # Prices change: update the list before a release. Needs Python with pip.
 .PHONY: prices

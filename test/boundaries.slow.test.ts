@@ -78,6 +78,14 @@ const LINT_BREACHES: readonly Breach[] = [
   ],
   ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
   ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
+  ['sidecar/call', 'a step', "export { createSteps } from '../steps/steps.ts';\n", 'only folders below it'],
+  [
+    'core/lease/owner',
+    'a later folder',
+    "export const late = import('../../page/page-api.ts');\n",
+    'only folders below it',
+  ],
+  ['sidecar', 'packed fields', 'export const packed = { ...{ a: 1 } };\n', 'write the fields out'],
   ['sidecar', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
 ];
 

@@ -34,39 +34,13 @@ function inCircles(arrows: readonly Arrow[]): readonly Arrow[] {
   return kept.length === arrows.length ? kept : inCircles(kept);
 }
 
-/** The folders in the first column of the table under this folder's heading, in their order. */
-function layersOf(folder: string): readonly string[] {
-  const section = read('docs/architecture.md').split(`\n### \`${folder}/\`\n`)[1]?.split('\n#')[0] ?? '';
-  const cells = section.match(/^\| `[^|]+/gm) ?? [];
-  return cells.flatMap((cell) => cell.match(/[\w-]+(?=\/`)/g) ?? []);
-}
-
 it('no files and no folders import each other in a circle', () => {
   expect(ARROWS.length).toBeGreaterThan(SOURCES.length);
   expect(inCircles(ARROWS).map(({ text }) => text)).toEqual([]);
 });
 
-it.each([
-  'core',
-  'sidecar',
-  'operator',
-  'operator/kube',
-  'cli',
-])('each folder in %s is listed in docs/architecture.md, and imports none that is listed after it', (folder) => {
-  const layers = layersOf(folder);
-  const found = globSync('*/', { cwd: join(ROOT, folder) });
-  expect(layers.toSorted()).toEqual(found.toSorted());
-  const upwards = ARROWS.filter(
-    (arrow) =>
-      arrow.folder === folder &&
-      layers.includes(arrow.from) &&
-      layers.indexOf(arrow.to) > layers.indexOf(arrow.from),
-  );
-  expect(upwards.map(({ text }) => text)).toEqual([]);
-});
-
 it('the proxy, the life of a call and the upstreams name no tool protocol', () => {
-  const neutral = SOURCES.filter((file) => /^sidecar\/(?:http-proxy|call|upstream)\//.test(file));
+  const neutral = SOURCES.filter((file) => /^sidecar\/(?:front-ends\/http|call|upstream)\//.test(file));
   expect(neutral).toContain('sidecar/front-ends/http/exchange.ts');
   expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);
 });

@@ -10,8 +10,8 @@ import type { Warning } from '../../core/view/standing.ts';
 import type { Log, LogLevel } from '../../runtime/log.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
 import type { Workload } from '../identity/identity.ts';
-import type { DecisionOutcome } from '../observe/records/log-line.ts';
 import type { Provider } from '../protocol/providers.ts';
+import type { DecisionOutcome } from './outcomes.ts';
 
 export type HostProgram = {
   /** The version of this build. */

@@ -20,5 +20,7 @@ export const RESERVE_OUTCOMES = ['granted', 'alone', 'refused', 'unavailable', '
  */
 export const DECISION_OUTCOMES = ['allow', 'hold', 'deny', 'shadow', 'aborted'] as const;
 
+export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
+
 /** How an allowed call ended. */
 export const SETTLE_OUTCOMES = ['ok', 'failed', 'aborted'] as const;

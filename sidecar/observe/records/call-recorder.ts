@@ -25,11 +25,12 @@ import {
 } from '../../call/call-observer.ts';
 import type { Binding, LimitedCall } from '../../call/host-program.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../../call/metrics.ts';
+import type { DecisionOutcome } from '../../call/outcomes.ts';
 import type { Waited } from '../../call/waited.ts';
 import type { EstimateError } from '../../protocol/meter/meter.ts';
 import type { CallHistory } from './call-history.ts';
 import type { DecisionLogger } from './decision-log.ts';
-import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
+import type { SettleOutcome } from './log-line.ts';
 import type { UsageTotals } from './usage-totals.ts';
 
 /** The destinations that the recorder writes to, and the state that it reads. */

@@ -11,10 +11,8 @@ import type { Denial, DenyClass, Reason, Violation, WaitCauses } from '../../../
 import { isPriority, type Priorities } from '../../../core/policy/priority.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
 import { isDecisionId } from '../../call/decision-id.ts';
-import type { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../call/outcomes.ts';
+import type { DecisionOutcome, SETTLE_OUTCOMES } from '../../call/outcomes.ts';
 import type { Waited } from '../../call/waited.ts';
-
-export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
 
 /** What the proxy knows when a call is decided. */
 export type DecisionRecord = {
