@@ -1,4 +1,4 @@
-// What people do to a running Flyball, as one port, and the HTTP route of each action.
+// What people do to a running Flyball, as one interface, and the HTTP route of each action.
 //
 // A sidecar and a replica each implement `Admin` over their own stores, and serve it with `adminRoutes`. Commands call
 // it through `adminClient`. A row of `ROUTES` has both ends of a route, so that they cannot drift apart.
@@ -81,19 +81,19 @@ type Route<Input, Output> = {
 
 export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, OutputOf<Action>> } = {
   stops: {
-    ...getList('/v1/stops', 'stops'),
+    ...getWithoutInput('/v1/stops', 'stops'),
     toBody: (actions) => actions.map(toActionData),
     parseBody: parseActions,
   },
   stopHistory: {
-    ...getList('/v1/stops/history', 'stops'),
+    ...getWithoutInput('/v1/stops/history', 'stops'),
     toBody: (actions) => actions.map(toActionData),
     parseBody: parseActions,
   },
   stop: postStop('/v1/stop'),
   resume: postStop('/v1/resume'),
-  approvals: { ...getList('/v1/approvals', 'approvals'), parseBody: parseApprovals },
-  approvalHistory: { ...getList('/v1/approvals/history', 'approvals'), parseBody: parseApprovals },
+  approvals: { ...getWithoutInput('/v1/approvals', 'approvals'), parseBody: parseApprovals },
+  approvalHistory: { ...getWithoutInput('/v1/approvals/history', 'approvals'), parseBody: parseApprovals },
   answer: {
     method: 'POST',
     paths: ['/v1/approvals/approve', '/v1/approvals/deny'],
@@ -129,7 +129,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     },
   },
   budgetHistory: {
-    ...getList('/v1/budgets/history', 'budgets'),
+    ...getWithoutInput('/v1/budgets/history', 'budgets'),
     isRaw: true,
     parseBody: (body) =>
       listOf(body).flatMap<HistoryRecord>((data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? []),
@@ -187,7 +187,10 @@ export function toAnswerer(name: unknown): string {
 }
 
 /** The request of a route without input. */
-function getList(path: string, topic: string): Omit<Route<undefined, unknown>, 'toBody' | 'parseBody'> {
+function getWithoutInput(
+  path: string,
+  topic: string,
+): Omit<Route<undefined, unknown>, 'toBody' | 'parseBody'> {
   return {
     method: 'GET',
     paths: [path],

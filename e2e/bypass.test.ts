@@ -54,7 +54,7 @@ async function examine(): Promise<readonly string[]> {
 
 const callsOf = async (key: string): Promise<number> => (await flyball.meter()).accounts[key]?.calls ?? 0;
 
-describe('calls past the sidecar', { timeout: 600_000 }, () => {
+describe('calls that bypass the sidecar', { timeout: 600_000 }, () => {
   it('an agent that makes 116 calls under a limit of 5 a minute is not called enforced', async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect

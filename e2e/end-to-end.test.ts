@@ -101,7 +101,7 @@ describe('a user of a cluster', () => {
     );
   }, 120_000);
 
-  it('is asked when a budget is used up, and a yes lets the call of the pod go on', async () => {
+  it('is asked when a budget is used up, and an approval lets the call of the pod go on', async () => {
     await flyball.apply('ask.yaml');
     await flyball.waitFor('Enforced=True');
     const pod = await findNewestPod();

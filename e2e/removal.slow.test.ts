@@ -131,7 +131,7 @@ describe('a cluster with agents, a database and other services', () => {
     await expect.poll(columns, SOON).not.toContain('Uninstalled');
   }, 400_000);
 
-  it('changes nothing without a yes', async () => {
+  it('changes nothing without an approval', async () => {
     await expect(shell('echo no | kubectl flyball uninstall')).rejects.toThrow('nothing was changed');
     expect(await flyball.kubectl('get', 'namespace', 'agents', '--show-labels')).toContain('enforce=true');
   }, 90_000);

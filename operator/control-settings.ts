@@ -44,7 +44,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_HEALTH',
     parser: hostPort(),
     default: '127.0.0.1:15592',
-    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit, /v1/forget, /v1/stop, /v1/stops and /v1/approvals; port 0 = any.',
+    doc: 'Where to serve /healthz, /readyz and /metrics, and to this machine alone /v1/control, /v1/shares, /v1/audit, /v1/forget and the routes for stops, approvals, budgets and usage; port 0 = any.',
   },
   tlsCert: {
     flag: '--tls-cert',

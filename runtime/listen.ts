@@ -8,7 +8,7 @@ import { type AddressInfo, BoundSocket, isIPv4, type ListenOptions, type Server 
  */
 export async function listen(server: Server, host: string, port: number): Promise<number> {
   try {
-    // Given a host, Node compiles its pattern for IPv6 addresses, which takes up to 2 MiB for good.
+    // Given a host, Node compiles its pattern for IPv6 addresses, which takes up to 2 MiB permanently.
     if (isIPv4(host)) return await listenAt(server, new BoundSocket({ host, port }));
   } catch {
     // The error of a bound socket may lack the cause in words, or the port. The next try gives the usual one.

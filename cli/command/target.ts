@@ -21,7 +21,10 @@ export type Target = {
   /** The namespace of kubectl's context. Only a cluster has one. */
   namespace(): Promise<string | undefined>;
   /** Calls `use` with the control plane, or on this machine with what `onMachine` makes. Resolves to its exit code. */
-  withAdmin<Part>(onMachine: () => Part, use: (admin: Part | Admin) => Promise<number>): Promise<number>;
+  withAdmin<LocalAdmin>(
+    onMachine: () => LocalAdmin,
+    use: (admin: LocalAdmin | Admin) => Promise<number>,
+  ): Promise<number>;
 };
 
 /** The flag --control. */

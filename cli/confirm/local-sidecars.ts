@@ -1,5 +1,5 @@
-// A registry of this user's `run` and `serve` processes on this machine. Each keeps a file in the state folder while it
-// runs. One that may not write there keeps it in a temporary folder.
+// A registry of this user's `run` and `serve` processes that take admin actions. Each keeps a file in the state folder
+// while it runs. One that may not write there keeps it in a temporary folder.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ const MAX_NAME = 128;
 const FOLDER = 'running';
 
 /** Registers this process, if possible. Returns a function that unregisters it. */
-export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
+export function registerThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
   const state = userStateFolder(env);
   if (state === undefined) return () => undefined;
   return writeEntry(() => {
@@ -28,7 +28,7 @@ export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: stri
   }, name);
 }
 
-/** Like `listThisProcess`, but leaves the state folder untouched. */
+/** Like `registerThisProcess`, but leaves the state folder untouched. */
 export function listUnsavedProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
   const state = userStateFolder(env);
   if (state === undefined) return () => undefined;

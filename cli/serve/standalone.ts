@@ -20,7 +20,7 @@ import { describeAnswer, describeWaiting } from '../approvals/approval-lines.ts'
 import { describeChange } from '../budgets/budget-words.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
-import { listThisProcess, listUnsavedProcess } from '../confirm/local-sidecars.ts';
+import { listUnsavedProcess, registerThisProcess } from '../confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
@@ -139,7 +139,7 @@ function confirmationOf({
 function offer(sidecar: Sidecar, confirmation: Confirmation, standalone: StandaloneOptions): Sidecar {
   const { terminal, name } = standalone;
   terminal.err(describeCode(confirmation));
-  const unlist = (savesRecords(standalone) ? listThisProcess : listUnsavedProcess)(
+  const unlist = (savesRecords(standalone) ? registerThisProcess : listUnsavedProcess)(
     terminal.env,
     sidecar.port,
     name,

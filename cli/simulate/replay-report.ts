@@ -184,7 +184,7 @@ function ruleNotes({ counts, sums }: Replay, policies: readonly Policy[]): strin
       NO_LABELS,
       1,
     ),
-  ).seesModelTools;
+  ).readsToolCallsInAnswers;
   const notes: readonly (readonly [applies: boolean, note: string])[] = [
     [
       limits.some(({ bound }) => bound.kind === 'budget'),

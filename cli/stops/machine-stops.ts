@@ -61,7 +61,7 @@ export function machineStops(terminal: Terminal): StopAdmin {
 }
 
 /**
- * The running processes with a stop that this act would lift or shorten. They require the user's confirmation for that.
+ * The running processes with a stop that this action would lift or shorten. They require the user's confirmation for that.
  */
 async function findHolders(action: StopAction, { env }: Terminal): Promise<LocalSidecar[]> {
   const isLoosened = ({ target, untilMs }: StopAction): boolean =>

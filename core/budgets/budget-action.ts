@@ -1,10 +1,10 @@
-// An act is a person's change to one key of a budget: add, reset or undo. Acts and their results are stored and sent.
+// An action is a person's change to one key of a budget: add, reset or undo. Acts and their results are stored and sent.
 
 import { isMap } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
-/** The format of an act's id. */
+/** The format of an action's id. */
 export const ACTION_ID = /^[\w.:-]{1,64}$/;
 
 /** Amounts are in the smallest steps of the budget's unit. */
@@ -12,7 +12,7 @@ export type BudgetChange =
   | { readonly kind: 'add'; readonly units: number }
   /** Adds as much as is needed to make the whole limit available again. */
   | { readonly kind: 'reset' }
-  /** Takes back the unspent part of the act with this id. */
+  /** Takes back the unspent part of the action with this id. */
   | { readonly kind: 'undo'; readonly of: string };
 
 /** Applies to the period that contains `atMs`. Idempotent by `id`. */
@@ -34,16 +34,16 @@ export type BudgetFigures = {
 };
 
 /**
- * Why an act has changed nothing.
+ * Why an action has changed nothing.
  *
  * - unknown: no such budget is active.
  * - forbidden: the budget's limit is 0, which no amount overrides.
  * - overflow: the key found no room for its own bucket.
  * - too-large: the total could not be counted exactly.
- * - expired: the act is from an earlier period, or older than the acts that are remembered.
- * - no-such-act: an undo names no act of this period.
+ * - expired: the action is from an earlier period, or older than the actions that are remembered.
+ * - no-such-act: an undo names no action of this period.
  * - spent: nothing is left of the amount to undo.
- * - pending: the act is not saved yet, and may still take effect. Retry it with the same id.
+ * - pending: the action is not saved yet, and may still take effect. Retry it with the same id.
  */
 const FAILURES = [
   'unknown',
@@ -57,7 +57,7 @@ const FAILURES = [
 ] as const;
 export type BudgetFailure = (typeof FAILURES)[number];
 
-/** The act is applied and saved, now or earlier (`repeated`). `units`: the amount that it added or took back. */
+/** The action is applied and saved, now or earlier (`repeated`). `units`: the amount that it added or took back. */
 export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'; readonly units: number };
 
 export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
@@ -65,12 +65,12 @@ export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
 /** One line of the history. */
 export type BudgetRecord = { readonly act: BudgetAction; readonly result: BudgetResult };
 
-/** True if the act is applied and saved. */
+/** True if the action is applied and saved. */
 export function isDone(result: BudgetResult): result is BudgetDone {
   return result.outcome === 'done' || result.outcome === 'repeated';
 }
 
-/** Parses an act from JSON data; undefined if it is invalid. */
+/** Parses an action from JSON data; undefined if it is invalid. */
 export function parseBudgetAction(data: unknown): BudgetAction | undefined {
   if (!isMap(data)) return undefined;
   const { id, by, reason, atMs } = data;

@@ -41,7 +41,7 @@ export class BudgetEditor {
     return this.#tables.keys.namesOf(ruleId);
   }
 
-  /** Applies the act now. Do not report it as done until `isSaved` is true. */
+  /** Applies the action now. Do not report it as done until `isSaved` is true. */
   change(action: BudgetAction, nowMs: number): BudgetResult {
     const slot = this.find(action.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
@@ -64,7 +64,7 @@ export class BudgetEditor {
     return wantsLeased(this.#stateOf(slot, nowMs), action);
   }
 
-  /** True if all acts on this bucket are saved, or if this process saves nothing. */
+  /** True if all actions on this bucket are saved, or if this process saves nothing. */
   isSaved(name: BucketName, nowMs: number): boolean {
     const slot = this.find(name, nowMs);
     return typeof slot === 'string' || this.#tables.durable?.hasUnsavedExtras(slot) !== true;

@@ -1,16 +1,16 @@
-// Computes how an act changes the extra amount of one key of a budget in the current period. The spent amount stays.
+// Computes how an action changes the extra amount of one key of a budget in the current period. The spent amount stays.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
 import { isMap } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { type BudgetAction, type BudgetFigures, type BudgetResult, isWhole } from './budget-action.ts';
 
-/** Most acts that are remembered for one key. Older acts can be neither retried nor undone. */
+/** Most actions that are remembered for one key. Older acts can be neither retried nor undone. */
 export const MAX_ENTRIES = 32;
 
 const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 
-/** The state of one key of a budget before an act. */
+/** The state of one key of a budget before an action. */
 export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly extras: Extras | undefined;
   /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
@@ -23,7 +23,7 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
 /** `extras`: the new extra amounts; absent if nothing changes. */
 export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
 
-/** The effect of an act. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
+/** The effect of an action. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
 export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasChange {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
   const known = before.entries.find(({ id }) => id === action.id);

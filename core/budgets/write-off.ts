@@ -47,7 +47,7 @@ export function parseWriteOff(data: unknown): WriteOff | undefined {
   return { act: { ...common, kind: 'write-off', periodEndMs }, result };
 }
 
-/** The id of the act that gives a write-off back. Because it is fixed, the amount is given back at most once. */
+/** The id of the action that gives a write-off back. Because it is fixed, the amount is given back at most once. */
 export function giveBackId({ act: action }: WriteOff): string {
   return `back-${action.id}`;
 }

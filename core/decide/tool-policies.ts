@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { Denial } from '../denial/denial.ts';
-import { countsAgentTools, matchesTool, namesTool, speaksOfTools } from '../policy/agent-tools.ts';
+import { countsAgentTools, isSpecificGlob, matchesTool, speaksOfTools } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
@@ -25,11 +25,11 @@ type ToolGlobs = {
 /** The tool rules of one policy set. Immutable. */
 export class ToolPolicies {
   /** Some rule, enforced or Shadow, can apply to a tool call in a model's response. */
-  readonly seesModelTools: boolean;
+  readonly readsToolCallsInAnswers: boolean;
   /** Some rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
-  readonly limitsTools: boolean;
-  /** Like `limitsTools`, for enforced rules only. */
-  readonly enforcesTools: boolean;
+  readonly hasToolRules: boolean;
+  /** Like `hasToolRules`, for enforced rules only. */
+  readonly hasEnforcedToolRules: boolean;
   /** Some enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
   /** Some enforced policy turns long calls into tasks. */
@@ -39,15 +39,16 @@ export class ToolPolicies {
   readonly #longRunning: readonly LongRunning[];
 
   constructor({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>) {
-    this.seesModelTools =
+    this.readsToolCallsInAnswers =
       tools.some(restrictsAgentTools) || rules.some((rule) => countsAgentTools(rule, rule.agentTools));
     const enforced = tools.filter(({ shadow }) => !shadow);
     this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
     this.hasLongRunning = this.#longRunning.length > 0;
     this.hidesTools = enforced.some(({ hides }) => hides);
-    this.limitsTools = tools.length > 0 || rules.some(isAboutTools);
-    this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
+    this.hasToolRules = tools.length > 0 || rules.some(isAboutTools);
+    this.hasEnforcedToolRules =
+      enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
     this.#globs = globsOf(
       rules.filter(({ shadow }) => !shadow),
       enforced,
@@ -58,7 +59,7 @@ export class ToolPolicies {
    * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool, other than by a glob for all
    * tools. A limit does not count if `allowedTools` omits the name, because those calls would be denied.
    */
-  namesTool(name: string): boolean {
+  hasRuleFor(name: string): boolean {
     const { denied, limited, allowed } = this.#globs;
     const has = (globs: readonly string[]): boolean => matchesTool(globs, [name]);
     return has(denied) || (has(limited) && allowed.every(has));
@@ -88,14 +89,14 @@ function globsOf(rules: readonly LimitRule[], tools: readonly ToolRule[]): ToolG
     denied: [
       ...tools.flatMap(({ restricted }) => restricted),
       ...zeros.flatMap(({ match }) => match.tools ?? []),
-    ].filter(namesTool),
+    ].filter(isSpecificGlob),
     limited: rules
       .flatMap(({ match: { tools = [], when } }) => [
         ...tools,
         ...(when === undefined ? [] : toolsNamedBy(when)),
       ])
       .concat(tools.flatMap(({ requireApproval = [] }) => requireApproval.flatMap((rule) => rule.tools)))
-      .filter(namesTool),
+      .filter(isSpecificGlob),
     allowed: tools.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed])),
   };
 }
@@ -105,7 +106,7 @@ function restrictsAgentTools(rule: ToolRule): boolean {
     ...rule.restricted,
     ...[...rule.restrictedCalls, ...(rule.requireApproval ?? [])].flatMap(({ tools }) => tools),
   ];
-  if (rule.restrictedActions.length > 0 || globs.some(namesTool)) return true;
+  if (rule.restrictedActions.length > 0 || globs.some(isSpecificGlob)) return true;
   return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
 }
 

@@ -13,11 +13,11 @@ import type { ActionHistory, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
 
-/** An act, whose text is built only if it is shown. */
+/** An action, whose text is built only if it is shown. */
 type ActionEntry = {
   readonly atMs: number;
   readonly namespace: string | undefined;
-  /** A glob; undefined if the act is not about an agent. */
+  /** A glob; undefined if the action is not about an agent. */
   readonly agent: string | undefined;
   toLine(): Omit<ActionRow, 'at'>;
 };
@@ -42,7 +42,7 @@ export function toActionRows(
     ...past.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')).flatMap(ofBudget),
     ...past.stops.map((action) => ofStop(action, context)),
   ]
-    // On a single machine an agent can write the files that these acts come from.
+    // On a single machine an agent can write the files that these actions come from.
     .filter(({ atMs }) => isTime(atMs))
     .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
     .reverse()

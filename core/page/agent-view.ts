@@ -1,4 +1,4 @@
-// The view of one agent: its state, its usage today, and the acts about it.
+// The view of one agent: its state, its usage today, and the actions about it.
 
 import { UNKNOWN } from '../call/call.ts';
 import type { HistoryRow } from '../history/usage-history.ts';

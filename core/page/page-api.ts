@@ -218,5 +218,5 @@ export type StopRequest = {
 /** `POST extras`: adds an extra amount to a budget, for this period. */
 export type ExtraRequest = { readonly limit: string; readonly amount: number };
 
-/** The response to every act. `undo` is the token for `POST undo {undo}`; null if the act cannot be undone. */
+/** The response to every action. `undo` is the token for `POST undo {undo}`; null if the action cannot be undone. */
 export type ActionReply = { readonly message: string; readonly undo: string | null };

@@ -6,7 +6,7 @@ import type { AgentTools, Limit } from './policy.ts';
 import { matchesGlob } from './value/glob.ts';
 
 /** Whether the glob has any character that is not a wildcard. */
-export function namesTool(glob: string): boolean {
+export function isSpecificGlob(glob: string): boolean {
   return /[^*?]/.test(glob);
 }
 
@@ -25,7 +25,7 @@ export function mustBeNamed({ isFromModel, isWrapper }: Call, agentTools: AgentT
 
 /** Whether these tool globs of a policy apply to the call. */
 export function coversTool(globs: readonly string[], agentTools: AgentTools, call: Call): boolean {
-  return matchesTool(mustBeNamed(call, agentTools) ? globs.filter(namesTool) : globs, call.toolNames);
+  return matchesTool(mustBeNamed(call, agentTools) ? globs.filter(isSpecificGlob) : globs, call.toolNames);
 }
 
 type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;
@@ -40,7 +40,7 @@ export function speaksOfTools({ unit, per, match: { tools, kinds } }: Counting):
 export function matchesAgentTools(limit: Counting, agentTools: AgentTools): boolean {
   const { tools, kinds, models } = limit.match;
   if (models !== undefined || kinds?.includes('Tool') === false) return false;
-  return agentTools === 'All' ? speaksOfTools(limit) : tools?.some(namesTool) === true;
+  return agentTools === 'All' ? speaksOfTools(limit) : tools?.some(isSpecificGlob) === true;
 }
 
 /**

@@ -8,7 +8,7 @@ export class GuardedStops {
   #stops: readonly StopAction[];
   #lines: readonly string[];
 
-  /** `actions` is the file's content before the agent starts. All of these acts count. */
+  /** `actions` is the file's content before the agent starts. All of these actions count. */
   constructor(actions: readonly StopAction[]) {
     this.#stops = actions.reduce(applyAction, []);
     this.#lines = actions.map(toLine);

@@ -12,7 +12,7 @@ export type StopAction = Stop & {
   readonly atMs: number;
 };
 
-/** The stops that are active after an act, the oldest first. It replaces or lifts the stop with its target, and no other. */
+/** The stops that are active after an action, the oldest first. It replaces or lifts the stop with its target, and no other. */
 export function applyAction(stops: readonly StopAction[], action: StopAction): StopAction[] {
   const others = activeAt(stops, action.atMs).filter(({ target }) => !isSameTarget(target, action.target));
   return action.kind === 'stop' ? [...others, action] : others;

@@ -4,7 +4,7 @@ import { isMap } from '../common/plain-value.ts';
 import { parseActions, type StopAction, toActionData } from './stop-action.ts';
 
 export type StopList = {
-  /** Ascending; 0 before the first act. */
+  /** Ascending; 0 before the first action. */
   readonly revision: number;
   readonly stops: readonly StopAction[];
 };

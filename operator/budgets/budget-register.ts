@@ -57,7 +57,7 @@ export class BudgetRegister {
    * `pending` or a rejection, the change may still be applied.
    */
   async act(given: BudgetAction): Promise<BudgetResult> {
-    // Clamp the time. Once a budget key drops an act, all older acts count as expired: a future act would expire every
+    // Clamp the time. Once a budget key drops an action, all older acts count as expired: a future act would expire every
     // one.
     const action = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [pendingKey, actionKey] = [PENDING_PREFIX + action.id, ACTIONS_PREFIX + action.id];
@@ -86,7 +86,7 @@ export class BudgetRegister {
     for (const part of toWriteParts(changes)) await this.#store.write([], part);
   }
 
-  /** Every act that was done and every write-off, the oldest first. */
+  /** Every action that was done and every write-off, the oldest first. */
   async history(): Promise<HistoryRecord[]> {
     const readings = await Promise.all([
       this.#store.read(ACTIONS_PREFIX),

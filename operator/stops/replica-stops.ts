@@ -66,7 +66,7 @@ export class ReplicaStops {
     try {
       const outcome = await this.#register.act(action);
       if (outcome === 'full' || !this.isUnsaved(action)) return outcome;
-      // The act replaces the unsaved one. A stop stays among them until the watch shows it.
+      // The action replaces the unsaved one. A stop stays among them until the watch shows it.
       this.#unsaved = applyAction(this.#unsaved, action).filter((stop) => !isStored(stop, this.#stored));
       this.#publish();
       return 'done';

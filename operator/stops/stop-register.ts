@@ -1,7 +1,7 @@
 // The stops of a control plane, in etcd below /flyball/v1/stops/:
 //
-//   active                   the stops that the last act left
-//   acts/001798222092000     one act, by its revision. Written once, together with `active`.
+//   active                   the stops that the last action left
+//   acts/001798222092000     one action, by its revision. Written once, together with `active`.
 //
 // Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
 
@@ -38,24 +38,24 @@ export class StopRegister {
     this.#clock = clock;
   }
 
-  /** Calls `changed` once the stops are known, and after each act. Returns a function that stops the watch. */
+  /** Calls `changed` once the stops are known, and after each action. Returns a function that stops the watch. */
   watch(changed: (list: StopList) => void): () => void {
     return this.#store.watch(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
 
-  /** Every act, the oldest first. Rejects with the Problems of the store. */
+  /** Every action, the oldest first. Rejects with the Problems of the store. */
   async history(): Promise<StopAction[]> {
     const { entries } = await this.#store.read(ACTIONS_PREFIX);
     return entries.flatMap(({ value }) => parseAction(parseJsonMap(value)) ?? []);
   }
 
-  /** The stops that the last act left. Rejects with the Problems of the store. */
+  /** The stops that the last action left. Rejects with the Problems of the store. */
   async stops(): Promise<readonly StopAction[]> {
     return toList(await this.#store.read(ACTIVE_KEY)).stops;
   }
 
   /**
-   * Applies the act, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
+   * Applies the action, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
    * then.
    */
   async act(given: StopAction): Promise<ActionOutcome> {

@@ -1,4 +1,4 @@
-// The context, rights check and conflict error that all acts of the page share.
+// The context, rights check and conflict error that all actions of the page share.
 
 import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';

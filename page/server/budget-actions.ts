@@ -27,7 +27,7 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   ],
 };
 
-/** An extra amount that was added, by the id of its act. */
+/** An extra amount that was added, by the id of its action. */
 export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
 /** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */

@@ -89,7 +89,7 @@ export class PageRoutes {
     if (action === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
     if ('status' in actor) return toProblemReply(actor);
-    // Reject read-only viewers early: every act, even a failed one, queues behind the others and clears the caches.
+    // Reject read-only viewers early: every action, even a failed one, queues behind the others and clears the caches.
     if (actor.acts !== 'all' && actor.acts.size === 0)
       throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
     const body = await readBody(request);

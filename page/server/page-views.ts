@@ -66,7 +66,7 @@ export class PageViews {
     );
   }
 
-  /** Clears the caches after an act, so that the next views read the state again. */
+  /** Clears the caches after an action, so that the next views read the state again. */
   forget(): void {
     for (const kept of [this.#state, this.#acts, this.#scenes]) kept.clear();
   }

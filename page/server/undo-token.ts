@@ -1,4 +1,4 @@
-// The token that undoes an act. It grants no right: its sender needs the right for the undo itself. Any replica can
+// The token that undoes an action. It grants no right: its sender needs the right for the undo itself. Any replica can
 // read it.
 
 import { ACTION_ID } from '../../core/budgets/budget-action.ts';

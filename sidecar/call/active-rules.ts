@@ -56,12 +56,14 @@ export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
 
 /** Answers what applies now. Before the first policies, the revision is 0 and there are no rules. */
 export class ActiveRules {
+  /** An admission step judges tools whatever the rules say. Set before the first call. */
+  hasToolStep = false;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #bySource = new Map<StopSource, readonly Stop[]>();
   readonly #listeners: (() => void)[] = [];
   #policies = toActivePolicies({ revision: 0, rules: [], tools: [] });
   #stops: readonly Stop[] = [];
-  #readingKey = '';
+  #readingFingerprint = '';
 
   constructor(clock: Pick<Clock, 'wallMs'>) {
     this.#clock = clock;
@@ -77,27 +79,30 @@ export class ActiveRules {
   }
 
   /** Changes whenever the rules change by which front ends read and rewrite requests: those on tools and models. */
-  get readingKey(): string {
-    return this.#readingKey;
+  get readingFingerprint(): string {
+    return this.#readingFingerprint;
   }
 
   /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
-  get seesModelTools(): boolean {
-    return this.#policies.toolPolicies.seesModelTools || this.#stopsTools;
+  get readsToolCallsInAnswers(): boolean {
+    return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools;
   }
 
   /** Some rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
-  get limitsTools(): boolean {
-    return this.#policies.toolPolicies.limitsTools || this.#stopsTools;
+  get hasToolRules(): boolean {
+    return this.#policies.toolPolicies.hasToolRules || this.#judgesTools;
   }
 
-  /** Like `limitsTools`, without Shadow rules. */
-  get enforcesTools(): boolean {
-    return this.#policies.toolPolicies.enforcesTools || this.#stopsTools;
+  /** Like `hasToolRules`, without Shadow rules. */
+  get hasEnforcedToolRules(): boolean {
+    return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools;
   }
 
-  get #stopsTools(): boolean {
-    return this.#stops.length > 0 && this.stops.some(({ target }) => target.tool !== undefined);
+  get #judgesTools(): boolean {
+    return (
+      this.hasToolStep ||
+      (this.#stops.length > 0 && this.stops.some(({ target }) => target.tool !== undefined))
+    );
   }
 
   /** The stop that applies to this call now, if any. `runaways`: see `findStop`. */
@@ -138,7 +143,7 @@ export class ActiveRules {
     ];
     const key = JSON.stringify(read, (name, value) => (name === 'revision' ? undefined : value));
     // An equal key keeps its identity, so that a call compares it in constant time.
-    if (key !== this.#readingKey) this.#readingKey = key;
+    if (key !== this.#readingFingerprint) this.#readingFingerprint = key;
     for (const listener of this.#listeners) listener();
   }
 }

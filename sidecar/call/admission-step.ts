@@ -19,19 +19,21 @@ import type { Waited } from './waited.ts';
 
 /** One row of the list of steps. */
 export interface AdmissionStep {
+  /** The step judges tools even if no policy does. Otherwise tool calls are read only while a rule or a stop needs them. */
+  readonly judgesTools?: boolean;
   /** Starts the step's work on one request. Undefined while no active rule needs the step: it is asked again. */
   begin(admission: OpenAdmission): StepRun | undefined;
-  /** A dry run: what becomes of `later`, the preview by the steps after this one. */
+  /** A dry run, as for gRPC's `Check`: what becomes of `later`, the preview by the steps after this one. */
   preview?(request: UnqueuedRequest, later: Preview): Preview;
 }
 
 /** A step's work on one request. Each of the first three methods returns undefined if it has no objection. */
 export interface StepRun {
-  judge?(): Verdict | undefined;
+  judge?(): Objection | undefined;
   /** Like `judge`, once no step has judged against the request. Its calls then have their reservations. */
-  confirm?(): Verdict | undefined;
+  confirm?(): Objection | undefined;
   /** May replace the denial by a later step, for example with a wait. */
-  review?(call: PendingCall, denial: Denial): Verdict | undefined;
+  review?(call: PendingCall, denial: Denial): Objection | undefined;
   /** The request no longer waits for this step. */
   cancel?(): void;
   /** Gives back what the step has taken for the calls, because they do not leave now. */
@@ -42,7 +44,7 @@ export interface StepRun {
   answered?(status: number, fields: Fields): Fields;
 }
 
-export type Verdict =
+export type Objection =
   | { readonly kind: 'deny'; readonly call: PendingCall; readonly denial: Denial }
   /** Lasts until the step calls `wake`, the rules change, or `forMs` have passed. */
   | {

@@ -11,10 +11,10 @@ import type { Fields } from '../transport/http1/fields.ts';
 import type {
   AdmissionStep,
   AdmittedContent,
+  Objection,
   OpenAdmission,
   PendingCall,
   StepRun,
-  Verdict,
 } from './admission-step.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
@@ -42,7 +42,7 @@ export type SubmittedCalls = AdmittedContent & {
 };
 
 /** The one open wait of a request. */
-type Wait = Extract<Verdict, { kind: 'wait' }> & {
+type Wait = Extract<Objection, { kind: 'wait' }> & {
   readonly run: StepRun;
   readonly timer: NodeJS.Timeout | undefined;
   sinceMs: number;
@@ -62,6 +62,7 @@ export class Admissions {
   constructor(governor: Governor, steps: readonly AdmissionStep[]) {
     this.#governor = governor;
     this.steps = steps;
+    if (steps.some(({ judgesTools }) => judgesTools)) governor.active.hasToolStep = true;
     governor.active.onChange(() => {
       const held = [...this.held];
       // Requests that must be read again leave their queues first, and then join them in their old order.
@@ -95,7 +96,7 @@ export class Admission implements OpenAdmission {
   #wait: Wait | undefined;
   #passState: 'idle' | 'passing' | 'due' = 'idle';
   /** The rules under which the front end began to read the request. */
-  #readingKey: string;
+  #readingFingerprint: string;
   /** The waits of a submission that is being read again. */
   #carried = AT_ONCE;
   #startedMs = 0;
@@ -104,7 +105,7 @@ export class Admission implements OpenAdmission {
   constructor(context: AdmissionContext) {
     this.#context = context;
     this.deadline = new Deadline(context.admissions);
-    this.#readingKey = context.governor.active.readingKey;
+    this.#readingFingerprint = context.governor.active.readingFingerprint;
   }
 
   get isHeld(): boolean {
@@ -161,8 +162,8 @@ export class Admission implements OpenAdmission {
   }
 
   get #isOutdated(): boolean {
-    const { readingKey } = this.#context.governor.active;
-    return this.#readingKey !== readingKey && this.#submission?.readAgain !== undefined;
+    const { readingFingerprint } = this.#context.governor.active;
+    return this.#readingFingerprint !== readingFingerprint && this.#submission?.readAgain !== undefined;
   }
 
   /** Asks the steps once. If that ends the submission, returns the function that tells the front end. */
@@ -171,12 +172,12 @@ export class Admission implements OpenAdmission {
     this.#countWait();
     if (this.#isAbandoned) return this.#leave();
     if (this.#isOutdated) return this.#readAgain(submission);
-    const objection = this.#findObjection();
-    if (objection === undefined) return this.#allow(submission);
-    const [run, verdict] = objection;
-    if (verdict.kind === 'deny') return this.#deny(submission, verdict.call, verdict.denial);
-    if (verdict.kind === 'rewritten') return this.#readAgain(submission);
-    if (verdict.kind === 'wait') this.#hold(run, verdict);
+    const found = this.#findObjection();
+    if (found === undefined) return this.#allow(submission);
+    const [run, objection] = found;
+    if (objection.kind === 'deny') return this.#deny(submission, objection.call, objection.denial);
+    if (objection.kind === 'rewritten') return this.#readAgain(submission);
+    if (objection.kind === 'wait') this.#hold(run, objection);
     else {
       this.#endWait();
       this.#release();
@@ -185,33 +186,34 @@ export class Admission implements OpenAdmission {
     return undefined;
   }
 
-  #findObjection(): [StepRun, Verdict] | undefined {
+  #findObjection(): [StepRun, Objection] | undefined {
     const { steps } = this.#context.admissions;
     const runs = this.#runs;
     for (let at = 0; at < steps.length; at++) {
       runs[at] ??= steps[at]?.begin(this);
       const run = runs[at];
-      const verdict = run?.judge?.();
-      if (run !== undefined && verdict !== undefined) return this.#review(at, verdict) ?? [run, verdict];
+      const objection = run?.judge?.();
+      if (run !== undefined && objection !== undefined)
+        return this.#review(at, objection) ?? [run, objection];
     }
     for (const run of runs) {
-      const verdict = run?.confirm?.();
-      if (run !== undefined && verdict !== undefined) return [run, verdict];
+      const objection = run?.confirm?.();
+      if (run !== undefined && objection !== undefined) return [run, objection];
     }
     return undefined;
   }
 
   /** Lets the steps before position `at` replace a denial. */
-  #review(at: number, verdict: Verdict): [StepRun, Verdict] | undefined {
-    if (verdict.kind !== 'deny') return undefined;
+  #review(at: number, objection: Objection): [StepRun, Objection] | undefined {
+    if (objection.kind !== 'deny') return undefined;
     for (const run of this.#runs.slice(0, at)) {
-      const instead = run?.review?.(verdict.call, verdict.denial);
+      const instead = run?.review?.(objection.call, objection.denial);
       if (run !== undefined && instead !== undefined) return [run, instead];
     }
     return undefined;
   }
 
-  #hold(run: StepRun, wait: Extract<Verdict, { kind: 'wait' }>): void {
+  #hold(run: StepRun, wait: Extract<Objection, { kind: 'wait' }>): void {
     const { clock, admissions } = this.#context;
     if (this.#wait?.run === run) clearTimeout(this.#wait.timer);
     else this.#endWait();
@@ -258,7 +260,7 @@ export class Admission implements OpenAdmission {
     this.#endWait();
     this.#release();
     this.#carried = this.calls.map(({ waited }) => waited).reduce(addWaits, AT_ONCE);
-    this.#readingKey = this.#context.governor.active.readingKey;
+    this.#readingFingerprint = this.#context.governor.active.readingFingerprint;
     this.#close();
     return readAgain;
   }

@@ -1,6 +1,6 @@
 // Saves a decider's use of budgets and slow buckets, and shares budgets with other processes on this machine.
 //
-// core/key/durable-use.ts computes what is due to be saved. `usage-store/` implements the two ports.
+// core/key/durable-use.ts computes what is due to be saved. `sidecar/state/` implements the two ports.
 
 import type { Decider } from '../../core/decide/decider.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';

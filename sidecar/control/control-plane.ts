@@ -105,7 +105,7 @@ export class ControlPlane {
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
-      revision: () => this.#wholeRevision,
+      revision: () => this.#fullyAppliedRevision,
       priorities: () => this.#governor?.active.policies.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
@@ -225,7 +225,7 @@ export class ControlPlane {
    * The revision to tell replicas: 0 if one of its policies cannot be read. An owner then denies calls under limits that
    * it no longer has, and a replica sends the policies again, so that it learns of the problem.
    */
-  get #wholeRevision(): number {
+  get #fullyAppliedRevision(): number {
     return this.#policies?.isPartial === true ? 0 : this.#revision;
   }
 
@@ -299,7 +299,7 @@ export class ControlPlane {
   #hello(): Hello {
     const { workload, version } = this.#options;
     const { pod, tenant, agent } = workload;
-    const revision = BigInt(this.#wholeRevision);
+    const revision = BigInt(this.#fullyAppliedRevision);
     const place = this.#lock?.id ?? '';
     return {
       instance: this.#instance,

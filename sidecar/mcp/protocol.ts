@@ -109,7 +109,11 @@ function* read(parts: McpParts, head: ToolHead, body?: ToolBody): Steps<ToolRequ
   const mcp = readMcp(body.json);
   if (mcp.kind === 'mcp' && (expectsMcp(head) || hasMcpHeader(fields) || mcp.body.messages.some(isOnlyMcp)))
     return toRequest(parts, head, mcp.body, body);
-  if (mcp.kind !== 'unreadable' || !head.governor.active.enforcesTools || !(yield* mayHideCall(head, body)))
+  if (
+    mcp.kind !== 'unreadable' ||
+    !head.governor.active.hasEnforcedToolRules ||
+    !(yield* mayHideCall(head, body))
+  )
     return undefined;
   const denial = malformed(
     'The MCP message cannot be read, and a policy limits tools: send JSON-RPC in UTF-8 with each field once, ' +

@@ -59,7 +59,7 @@ export async function openGovernor(
     onEvent: parts.onEvent,
   });
   observeGovernor(metrics, governor, runaways.held);
-  const budgets = new OwnBudgets({ ...parts, governor, kept: saved, metrics });
+  const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
   const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
   const steps = createSteps({ governor, clock, runaways, parked });

@@ -17,7 +17,7 @@ import type { SidecarSettings } from '../settings/settings.ts';
 import type { PersistentUsage } from '../state/persistent-usage.ts';
 import { takeOverAfter } from '../transport/http1/socket-reads.ts';
 import type { UpstreamTable } from '../upstream/upstream-table.ts';
-import { type AdminStores, createSidecarAdmin } from './sidecar-admin.ts';
+import { createSidecarAdmin, type SidecarAdminParts } from './sidecar-admin.ts';
 import type { SidecarParts } from './sidecar-parts.ts';
 
 /** Opens the HTTP port, and the port for captured connections if that is wanted. Its code is loaded only then. */
@@ -70,7 +70,7 @@ export async function servePage(
     records,
     proxy,
     ...page
-  }: AdminStores &
+  }: SidecarAdminParts &
     Omit<OwnPageParts, 'admin' | 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;

@@ -3,7 +3,7 @@
 import { type Admin, type AdminAction, adminRoutes } from '../../admin/admin.ts';
 import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { PersonRoutes } from '../front-ends/http/person-routes.ts';
+import type { SidecarAdminRoutes } from '../front-ends/http/person-routes.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';
@@ -14,7 +14,7 @@ const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetH
 /** A control plane stores these, if there is one. */
 const AT_CONTROL_PLANE: readonly AdminAction[] = ['approvals', 'approvalHistory', 'answer', 'usage'];
 
-export type AdminStores = {
+export type SidecarAdminParts = {
   readonly stops: StopSources;
   readonly keeper: ApprovalKeeper;
   readonly budgets: OwnBudgets;
@@ -22,12 +22,12 @@ export type AdminStores = {
 
 /** `history` is undefined under a control plane. Methods reject with a Problem or the system's error. */
 export function createSidecarAdmin(
-  { stops, keeper, budgets }: AdminStores,
+  { stops, keeper, budgets }: SidecarAdminParts,
   history: HistoryReader | undefined,
 ): Admin {
   return {
-    stops: () => stops.listGuarded(),
-    stopHistory: async () => stops.machineActs,
+    stops: () => stops.listStopsNeedingCode(),
+    stopHistory: async () => stops.stopFileActions,
     stop: (action) => stops.actConfirmed(action).then(() => ({ outcome: 'done' })),
     resume: async (action) => {
       stops.liftGuarded(action);
@@ -45,10 +45,10 @@ export function createSidecarAdmin(
 
 /** The routes for the person at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
 export function toPersonRoutes(
-  stores: AdminStores,
+  stores: SidecarAdminParts,
   history: HistoryReader | undefined,
   confirmation: Confirmation | undefined,
-): PersonRoutes | undefined {
+): SidecarAdminRoutes | undefined {
   const omitted = [...IN_STATE_FOLDER, ...(history === undefined ? AT_CONTROL_PLANE : [])];
   return confirmation && { confirmation, ...adminRoutes(createSidecarAdmin(stores, history), omitted) };
 }

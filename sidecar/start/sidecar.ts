@@ -91,8 +91,8 @@ async function start(
   const context = { clock, lifecycle, metrics, log: parts.log };
   const bypass = openBypassWatch(settings, parts, context);
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  const governed = await openGovernor(settings, parts, { ...context, saved });
-  const { governor, control } = governed;
+  const governorParts = await openGovernor(settings, parts, { ...context, saved });
+  const { governor, control } = governorParts;
   const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
     clock,
@@ -101,12 +101,18 @@ async function start(
     metrics,
     closeGraceMs: CLOSE_GRACE_MS,
     ...toRecordOptions(settings, parts),
-    allowed: (call) => governed.runaways.allowed(call),
+    allowed: (call) => governorParts.runaways.allowed(call),
   });
-  await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, saved });
+  await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
   const { table, forward } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, providers } = table;
-  const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
+  const shared = await shareForCalls(settings, parts, {
+    ...governorParts,
+    clock,
+    lifecycle,
+    telemetry,
+    records,
+  });
   const own = createOwnViews({
     version: parts.version,
     governor,
@@ -134,7 +140,7 @@ async function start(
     maxBodyBytes: settings.maxBody,
     signing: settings,
     clientSeen: bypass?.clientSeen,
-    person: toPersonRoutes(governed, records.history, parts.confirmation),
+    person: toPersonRoutes(governorParts, records.history, parts.confirmation),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
     headersTimeoutMs: settings.headersTimeout,
@@ -145,7 +151,7 @@ async function start(
   const activity = () => records.activity(proxy.openByAgent());
   control?.usage.start({ sums: records.sums, activity });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
-  const watched = { ...governed, proxy, saved, telemetry };
+  const watched = { ...governorParts, proxy, saved, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
   await bypass?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
@@ -164,7 +170,7 @@ async function start(
     usage: records.usage,
     limits: own.limits,
     decision: records.decision,
-    servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
+    servePage: (options) => servePage(options, lifecycle, { ...governorParts, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };
 }

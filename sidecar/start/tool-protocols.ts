@@ -1,4 +1,4 @@
-// The table of the protocols that tool servers speak. See http-proxy/tool-protocol.ts.
+// The table of the protocols that tool servers speak. See front-ends/http/tool-protocol.ts.
 
 import { type A2aParts, createA2a } from '../a2a/protocol.ts';
 import { createMcp, type McpParts } from '../mcp/protocol.ts';

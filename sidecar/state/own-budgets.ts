@@ -13,7 +13,7 @@ import type { PersistentUsage } from './persistent-usage.ts';
 
 export type OwnBudgetsOptions = {
   readonly governor: Pick<Governor, 'changeBudget' | 'views'>;
-  readonly kept: Pick<PersistentUsage, 'folder' | 'spending'>;
+  readonly savedUsage: Pick<PersistentUsage, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
   /** The user's state folder, which holds the history. Undefined: no history is written. */
@@ -21,7 +21,7 @@ export type OwnBudgetsOptions = {
   readonly onEvent: OnEvent;
 };
 
-/** Each act that is done is counted, reported and recorded. */
+/** Each action that is done is counted, reported and recorded. */
 export class OwnBudgets {
   readonly #options: OwnBudgetsOptions;
 
@@ -52,11 +52,14 @@ export class OwnBudgets {
 
   /** `folder` is where they are saved, '' for nowhere. */
   find(search: BudgetSearch): FoundBudgets & { readonly folder: string } {
-    const { governor, kept } = this.#options;
+    const { governor, savedUsage } = this.#options;
     const rules = governor.views.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
     // Other runs may have keys that this one has never seen.
-    const known = (id: string) => [...governor.views.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
+    const known = (id: string) => [
+      ...governor.views.bucketNamesOf(id),
+      ...(savedUsage.spending?.load() ?? []),
+    ];
     const ids = rules.map(({ id }) => id);
-    return { ...findBudgets(ids, known, search), folder: kept.folder ?? '' };
+    return { ...findBudgets(ids, known, search), folder: savedUsage.folder ?? '' };
   }
 }

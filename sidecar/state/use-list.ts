@@ -36,7 +36,7 @@ export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): 
   return (idleEnd?.atMs ?? periodEndMs) > wallMs;
 }
 
-/** Applies these acts to the saved budgets in one transaction. Throws as `listUse` does. */
+/** Applies these actions to the saved budgets in one transaction. Throws as `listUse` does. */
 export function changeSavedUse(
   directory: string,
   actions: readonly BudgetAction[],

@@ -16,8 +16,8 @@ import type {
   AdmissionStep,
   EditableModelCall,
   ModelVariant,
+  Objection,
   PendingCall,
-  Verdict,
 } from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
@@ -31,7 +31,7 @@ export function cheaperModels(governor: Governor): AdmissionStep {
       if (!governor.active.policies.hasCheaperModels || admission.content.model === undefined)
         return undefined;
       let choice: ModelChoice | undefined;
-      const judge = (): Verdict | undefined => {
+      const judge = (): Objection | undefined => {
         const { calls, content } = admission;
         const [call] = calls;
         if (call === choice?.call) return choice?.isOutdated() ? { kind: 'rewritten' } : undefined;
@@ -78,7 +78,7 @@ class ModelChoice {
     return `${this.#governor.active.policies.revision} ${this.call.waited.heldMs}`;
   }
 
-  start(): Verdict | undefined {
+  start(): Objection | undefined {
     return this.#take(this.#findFirst());
   }
 
@@ -108,12 +108,12 @@ class ModelChoice {
     return this.#findDue();
   }
 
-  insteadOf(denial: Denial): Verdict | undefined {
+  insteadOf(denial: Denial): Objection | undefined {
     return this.#take(this.#find(offersInsteadOf(denial, this.#offers)));
   }
 
   /** Checks the offers again: with a grant, owners report the spend of budgets that this sidecar did not know. */
-  afterGrant(): Verdict | undefined {
+  afterGrant(): Objection | undefined {
     const [own] = this.call.reservations;
     if (own === undefined || this.#offers.every(({ spentPercent }) => spentPercent !== undefined))
       return undefined;
@@ -176,7 +176,7 @@ class ModelChoice {
     return isNew || denyClass === 'FORBIDDEN' || denyClass === 'TOO_LARGE';
   }
 
-  #take(offered: Offered | undefined): Verdict | undefined {
+  #take(offered: Offered | undefined): Objection | undefined {
     if (offered === undefined) return undefined;
     offered.use();
     this.#taken = offered.offer;

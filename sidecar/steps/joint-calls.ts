@@ -11,7 +11,7 @@ import { toViolation } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { AdmissionStep, PendingCall, Verdict } from '../call/admission-step.ts';
+import type { AdmissionStep, Objection, PendingCall } from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import { denial } from '../call/denials.ts';
 import type { Governor } from '../call/governor.ts';
@@ -32,10 +32,10 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
-export function jointCalls(governor: Governor): AdmissionStep {
+export function callsFitTogether(governor: Governor): AdmissionStep {
   // Weak, because the calls refer to a body that must not stay in memory while its answer streams.
   const planned = new WeakSet<readonly PendingCall[]>();
-  const judge = (calls: readonly PendingCall[]): Verdict | undefined => {
+  const judge = (calls: readonly PendingCall[]): Objection | undefined => {
     if (calls.length < 2 || planned.has(calls)) return undefined;
     planned.add(calls);
     return plan(governor, calls);
@@ -52,7 +52,7 @@ export function jointCalls(governor: Governor): AdmissionStep {
 }
 
 /** Charges nothing. A forbidden call is denied first, which gives the better reason and asks no person in vain. */
-function plan(governor: Governor, calls: readonly PendingCall[]): Verdict | undefined {
+function plan(governor: Governor, calls: readonly PendingCall[]): Objection | undefined {
   const demands = new Map<string, JointDemand>();
   for (const pending of calls) {
     const preview = governor.check(pending.request);
@@ -75,7 +75,7 @@ function waitForAll(
   calls: readonly PendingCall[],
   denied: PendingCall,
   given: Denial,
-): Verdict | undefined {
+): Objection | undefined {
   if (given.class !== 'THROTTLED' || given.violations.length === 0) return undefined;
   const check = (request: CallRequest): Preview => governor.check({ ...request, maxHoldMs: 0 });
   const rulesOf = ({ request }: PendingCall): readonly LimitRule[] => check(request).chain?.rules ?? [];

@@ -6,7 +6,13 @@ import type { FinalDecision } from '../../core/decide/decision.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { bucketIdOf, toPayerCall, toPayerDenial } from '../../core/decide/payer-call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { AdmissionStep, OpenAdmission, PendingCall, StepRun, Verdict } from '../call/admission-step.ts';
+import type {
+  AdmissionStep,
+  Objection,
+  OpenAdmission,
+  PendingCall,
+  StepRun,
+} from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
 import { addWaits } from '../call/waited.ts';
@@ -55,7 +61,7 @@ class Reserving implements StepRun {
   readonly #next: NextRequest;
   #held: { readonly call: PendingCall; readonly hold: Hold } | undefined;
   /** The denial that has ended a hold, until the next pass takes it. */
-  #denied: Verdict | undefined;
+  #denied: Objection | undefined;
 
   constructor(governor: Governor, admission: OpenAdmission, next: NextRequest) {
     this.governor = governor;
@@ -63,7 +69,7 @@ class Reserving implements StepRun {
     this.#next = next;
   }
 
-  judge(): Verdict | undefined {
+  judge(): Objection | undefined {
     const { revision } = this.governor.active.policies;
     const { calls } = this.admission;
     // The governor judges a held call by new limits, but not one that it has allowed.

@@ -6,7 +6,7 @@ import type { Governor } from '../call/governor.ts';
 import { approvals } from './approvals/approvals.ts';
 import type { ParkedCalls } from './approvals/parked-calls.ts';
 import { cheaperModels } from './cheaper-models.ts';
-import { jointCalls } from './joint-calls.ts';
+import { callsFitTogether } from './joint-calls.ts';
 import { ownLimits, payerLimits } from './limits.ts';
 import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
 import type { RunawayWatch } from './runaways/runaway-watch.ts';
@@ -24,7 +24,7 @@ export function createSteps({ governor, clock, runaways, parked }: StepParts): A
     sessionsAndStops(governor.active, clock),
     conversations(runaways, clock),
     earlyRetries(runaways, clock),
-    jointCalls(governor),
+    callsFitTogether(governor),
     cheaperModels(governor),
     approvals(governor, clock, parked),
     ownLimits(governor),

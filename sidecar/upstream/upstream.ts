@@ -30,7 +30,7 @@ export type Upstream = {
   readonly seller?: Seller | undefined;
   /** The upstream is a stand-in for a stdio server that the client runs. */
   readonly isStdio: boolean;
-  /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
+  /** Set if the upstream is a stand-in for this one call, which the client runs (front-ends/http/reservation-routes.ts). */
   readonly declared?: CallFacts;
   /** Set for a host of the forward proxy that serves models. It says why the cost of its calls cannot be read. */
   readonly whyUnmetered?: string | undefined;

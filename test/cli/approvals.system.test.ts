@@ -10,7 +10,7 @@ import { createKubectl } from './kubectl.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
 
-it('the terminal of run says how to answer, and a yes needs its code', async () => {
+it('the terminal of run says how to answer, and an approval needs its code', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const env = { XDG_STATE_HOME: folder.path };

@@ -207,7 +207,7 @@ function isAbout(subject: Subject | undefined, call: Call, use: ToolUse): boolea
 const isAt = (subject: Subject | undefined, call: Call): boolean =>
   subject?.upstream === (isModelCall(call) ? undefined : UPSTREAMS[call.via]);
 
-/** A yes in a model's answer also covers the call that the agent then sends. */
+/** An approval in a model's answer also covers the call that the agent then sends. */
 function* unapprovedPasses(story: Story): Generator<Violation> {
   const answers = story.all('approve', 'deny').filter(({ outcome }) => outcome === 'done');
   const spent = new Set<string>();
@@ -238,10 +238,10 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
       ({ trip, use, moment }) =>
         moment.at > yes.at && moment.at < at && use && isOwn(trip) && isAbout(subject, trip.call, use),
     );
-    // A yes that is on its way back cannot reach a control plane that is lost.
+    // An approval that is on its way back cannot reach a control plane that is lost.
     if (hasLeft || story.has(['control-lost'], 0, at)) continue;
     const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
-    // docs/approvals.md: a yes is consumed while a later call of an answer waits, or an equal call of a request.
+    // docs/approvals.md: an approval is consumed while a later call of an answer waits, or an equal call of a request.
     const isConsumed = ({ call }: Trip) =>
       call.uses.filter((use) => isModelCall(call) || isAbout(subject, call, use)).length > 1;
     if (own.some(isConsumed)) continue;

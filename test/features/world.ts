@@ -318,7 +318,7 @@ class World {
     this.#awaitSpread();
   }
 
-  /** A yes goes to a request that has none. A no goes first to the request that got the latest yes. */
+  /** An approval goes to a request that has none. A no goes first to the request that got the latest yes. */
   async #answer(is: 'approve' | 'deny', pick: number | undefined): Promise<void> {
     const listed: Listed[] = JSON.parse((await this.#ask('GET /v1/approvals')).body);
     for (const each of listed) if (!this.#subjects.has(each.id)) this.#subjects.set(each.id, subjectOf(each));

@@ -268,7 +268,7 @@ esac`;
       expect(err).toContain('system:serviceaccount:team-a:viewer may not update ratelimitpolicies');
     });
 
-    it('acts under the names of holder and maker, through a forwarded port', async () => {
+    it('actions under the names of holder and maker, through a forwarded port', async () => {
       const running = plugin('-A --act --to bob --forward');
       const [address, token = ''] = (await running.printed('\n')).trim().split('#link=');
       running.process.kill('SIGINT');

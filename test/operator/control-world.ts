@@ -44,7 +44,6 @@ const SETTINGS: Omit<ReplicaSettings, 'name'> & AccessSettings = {
   tokenFile: undefined,
 };
 
-/** See above. */
 export class ControlWorld {
   /** What is in the store, for tests that look at it or change it behind the back of everybody. */
   readonly keys = new MemoryKeys();

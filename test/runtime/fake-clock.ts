@@ -11,7 +11,7 @@ export interface FakeClock extends Clock {
   setWall(wallMs: number): void;
 }
 
-/** Starts at 0 monotonic and at a fixed moment of 2026 by the wall clock. */
+/** Starts at 0 monotonic and at a fixed moment by the wall clock. */
 export function createFakeClock(): FakeClock {
   let nowMs = 0;
   let wallMs = 1_764_000_000_000;

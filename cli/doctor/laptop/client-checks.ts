@@ -1,4 +1,4 @@
-// Finds the programs and files on this machine that would lead calls past the sidecar. No program is started.
+// Finds the programs and files on this machine that would lead calls that bypass the sidecar. No program is started.
 
 import { join } from 'node:path';
 import { GEMINI_CLI, setupHintOf } from '../../../common/agent-env/clients.ts';

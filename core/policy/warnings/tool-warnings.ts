@@ -1,6 +1,6 @@
 // Warns about tool rules that cover fewer calls than they seem to.
 
-import { countsAgentTools, matchesAgentTools, namesTool, speaksOfTools } from '../agent-tools.ts';
+import { countsAgentTools, isSpecificGlob, matchesAgentTools, speaksOfTools } from '../agent-tools.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
@@ -28,7 +28,7 @@ export function warnAboutTools(policy: Policy): string[] {
 export function fieldsForToolServers(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
   const namesNone = (globs: readonly string[]): boolean =>
-    agentTools === 'Named' && globs.length > 0 && !globs.some(namesTool);
+    agentTools === 'Named' && globs.length > 0 && !globs.some(isSpecificGlob);
   return [
     ...(namesNone(restrictedTools) ? ['spec.restrictedTools'] : []),
     ...restrictedCalls.flatMap(({ tools }, at) => (namesNone(tools) ? [`spec.restrictedCalls[${at}]`] : [])),
@@ -67,16 +67,16 @@ function warnAboutAllTools(policy: Policy): string[] {
   ];
   const allowsAll = allowedTools === undefined || allowedTools.includes('*');
   return [
-    ...(restrictedTools.every(namesTool) ? [] : leavesOut('restrictedTools', 'deny them')),
+    ...(restrictedTools.every(isSpecificGlob) ? [] : leavesOut('restrictedTools', 'deny them')),
     ...restrictedCalls.flatMap(({ tools }, at) =>
-      tools.every(namesTool) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
+      tools.every(isSpecificGlob) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
     ),
     ...requireApproval.flatMap(({ tools }, at) =>
-      tools.every(namesTool) ? [] : leavesOut(`requireApproval[${at}]`, 'ask about their calls too'),
+      tools.every(isSpecificGlob) ? [] : leavesOut(`requireApproval[${at}]`, 'ask about their calls too'),
     ),
     ...(allowsAll ? [] : leavesOut('allowedTools', 'deny those that it does not list')),
     ...limits.flatMap((limit, at) =>
-      countsAgentTools(limit, 'All') && !limit.match.tools?.every(namesTool) && !limit.match.upstreams
+      countsAgentTools(limit, 'All') && !limit.match.tools?.every(isSpecificGlob) && !limit.match.upstreams
         ? leavesOut(`limits[${at}]`, 'count them')
         : [],
     ),

@@ -18,7 +18,7 @@ export type AgentPod = {
   readonly role?: PodRole;
   /** True if its agent can make calls now: the pod has started, and is neither terminating nor ended. */
   readonly isRunning: boolean;
-  /** All its containers have stopped for good. */
+  /** All its containers have stopped permanently. */
   readonly hasEnded: boolean;
   /** Which of its calls go past the sidecar, and why; undefined for none. */
   readonly ungoverned: string | undefined;

@@ -1,4 +1,4 @@
-// The dialogs for acts. On a single machine, each also asks for the code of the terminal.
+// The dialogs for actions. On a single machine, each also asks for the code of the terminal.
 
 import type { ComponentChildren } from 'preact';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';

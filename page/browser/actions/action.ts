@@ -7,7 +7,7 @@ import { send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';
 import type { AgentRef } from '../parts/link.tsx';
 
-/** An act that needs no further input. `title` describes it in full, and `verb` labels its button. */
+/** An action that needs no further input. `title` describes it in full, and `verb` labels its button. */
 export type Act = { readonly title: string; readonly verb: string; readonly change: WriteRequest };
 
 export type OpenDialog =
@@ -18,10 +18,10 @@ export type OpenDialog =
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
 
-/** The result of the last act. `undo`: see `ActionReply`. */
+/** The result of the last action. `undo`: see `ActionReply`. */
 export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
 
-/** Paths of the acts in flight, so that a second click does not repeat one. */
+/** Paths of the actions in flight, so that a second click does not repeat one. */
 const sending = new Set<string>();
 
 export const needsCode = (): boolean => session.value?.proof === 'code';
@@ -30,7 +30,7 @@ export function closeDialog(): void {
   dialog.value = undefined;
 }
 
-/** Performs an act, or first asks for the code of the terminal if that is needed. */
+/** Performs an action, or first asks for the code of the terminal if that is needed. */
 export async function start(action: Act): Promise<void> {
   if (needsCode()) {
     dialog.value = { kind: 'code', act: action };
@@ -44,7 +44,7 @@ export async function start(action: Act): Promise<void> {
 }
 
 /**
- * Sends an act. If it succeeded or conflicted, shows the result and returns ''. Otherwise returns the error, for a
+ * Sends an action. If it succeeded or conflicted, shows the result and returns ''. Otherwise returns the error, for a
  * retry.
  */
 export async function perform(change: WriteRequest, code: string): Promise<string> {

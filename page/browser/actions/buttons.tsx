@@ -1,4 +1,4 @@
-// The buttons for acts. Each names its action, and for screen readers also its target.
+// The buttons for actions. Each names its action, and for screen readers also its target.
 
 import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import type { AgentRef } from '../parts/link.tsx';

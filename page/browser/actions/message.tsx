@@ -5,7 +5,7 @@ import { message, start } from './action.ts';
 /** The last message that has taken the focus. */
 let focused: unknown;
 
-/** The result of the last act. It stays until dismissed, and takes the focus once, so that Undo is one Tab away. */
+/** The result of the last action. It stays until dismissed, and takes the focus once, so that Undo is one Tab away. */
 export function Message() {
   const ref = useRef<HTMLParagraphElement>(null);
   const said = message.value;

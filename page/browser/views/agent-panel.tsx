@@ -1,4 +1,4 @@
-// The panel of one agent: its state, limits, usage, denied calls, and the acts about it.
+// The panel of one agent: its state, limits, usage, denied calls, and the actions about it.
 
 import type { ActionRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, StopButton } from '../actions/buttons.tsx';

@@ -174,7 +174,7 @@ export class ForwardProxy implements ForwardFrontEnd {
 
 /** Public URLs have all sorts of paths. An ambiguous one is denied only if the tool or the upstream depends on it. */
 function ambiguityOf(host: ProxiedHost, { context }: ForwardPort, path: string): Denial | undefined {
-  if (!host.hasNamed && !context.governor.active.enforcesTools) return undefined;
+  if (!host.hasNamed && !context.governor.active.hasEnforcedToolRules) return undefined;
   const target = parseTarget([], 'GET', `/upstream/host${path}`);
   const checked = target.kind === 'invalid' ? target : routeOf(OTHER_SERVICE, 'GET', path);
   return checked.kind === 'invalid' ? malformed(checked.problem) : undefined;

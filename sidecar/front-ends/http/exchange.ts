@@ -3,7 +3,7 @@
 // The methods of `Exchange` are in the order in which a request passes them:
 // 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` finds out what the path means.
 // 2. Read the body: `#readToolCall`, or `ModelCall` (model-call.ts). Other routes go straight to step 3.
-// 3. Decide: `#decide` estimates the cost, and submits the calls to the admission steps (../call/admission.ts).
+// 3. Decide: `#decide` estimates the cost, and submits the calls to the admission steps (sidecar/call/admission.ts).
 // 4. Respond: `#forward` sends an allowed request upstream (forwarding.ts). `#sendDenial` responds to a denied one.
 // 5. End: `#end` runs when the response closes, and releases whatever is still open.
 //
@@ -132,7 +132,7 @@ export class Exchange implements OpenCall {
   #readToolCall(pathNames: readonly string[], isUnreadable: boolean, earlier?: ToolBody): void {
     const { governor, toolServers } = this.#context;
     const { upstream } = this.#request;
-    if (isUnreadable && governor.active.seesModelTools) toolServers.warnOfUnreadModel(upstream);
+    if (isUnreadable && governor.active.readsToolCallsInAnswers) toolServers.warnOfUnreadModel(upstream);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
     this.#request.readTool(pathNames, earlier, ({ calls, message, denial, answer }, body) => {

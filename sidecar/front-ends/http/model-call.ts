@@ -168,7 +168,8 @@ export class ModelCall {
   #toTurn(): ModelTurn | undefined {
     const { governor, withheld } = this.#context;
     const { tools } = this.#endpoint;
-    if (tools === undefined || (!governor.active.seesModelTools && withheld.isEmpty)) return undefined;
+    if (tools === undefined || (!governor.active.readsToolCallsInAnswers && withheld.isEmpty))
+      return undefined;
     return new ModelTurn(this.#context, tools, {
       agent: this.#request.caller.agent,
       response: this.#request.messages.response,

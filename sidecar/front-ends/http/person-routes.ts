@@ -8,14 +8,14 @@ import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 
 /** `views` answer GET, `actions` POST. */
-export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
+export type SidecarAdminRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
 
 /**
  * Responds to one of these routes, or returns false. Sends 401 if the code is wrong or missing, and 403 if the process
  * has shown no code.
  */
 export function servePersonRoute(
-  { confirmation, views = {}, actions = {} }: PersonRoutes,
+  { confirmation, views = {}, actions = {} }: SidecarAdminRoutes,
   { request, response }: Messages,
 ): boolean {
   const { pathname, searchParams } = new URL(request.target, 'http://127.0.0.1');

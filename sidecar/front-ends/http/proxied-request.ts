@@ -178,7 +178,9 @@ export class ProxiedRequest {
     const why = this.upstream.whyUnmetered;
     if (why !== undefined) return { why };
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
-    return facts.hasUnreadTools && this.#context.governor.active.seesModelTools ? UNREAD_TOOLS : undefined;
+    return facts.hasUnreadTools && this.#context.governor.active.readsToolCallsInAnswers
+      ? UNREAD_TOOLS
+      : undefined;
   }
 
   /** Renders a denial in the client's protocol. */

@@ -37,7 +37,7 @@ import { Exchange } from './exchange.ts';
 import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import { serveOwnRoute } from './own-routes.ts';
-import { type PersonRoutes, servePersonRoute } from './person-routes.ts';
+import { type SidecarAdminRoutes, servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { isSigned, SignedRequests } from './signed-requests.ts';
@@ -45,7 +45,7 @@ import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-
 
 export type RouterOptions = TaskRouterOptions & {
   readonly own: OwnRoutes;
-  readonly person?: PersonRoutes | undefined;
+  readonly person?: SidecarAdminRoutes | undefined;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly signing: SigningSettings;

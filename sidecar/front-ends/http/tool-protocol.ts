@@ -1,5 +1,5 @@
-// The port behind which the protocols of tool servers live. A protocol is a folder beside this one, and a row in
-// ../tool-protocols.ts. The rows are asked in their order. A request that none takes is plain HTTP: one call of the tool
+// The port behind which the protocols of tool servers live. A protocol is a folder such as sidecar/mcp/, and a row in
+// sidecar/start/tool-protocols.ts. The rows are asked in their order. A request that none takes is plain HTTP: one call of the tool
 // that its path names.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
@@ -126,7 +126,7 @@ export class ToolHead {
   /** Whether a policy names the path as a tool. It then applies to every request to that path. */
   get isPathNamed(): boolean {
     return this.plain.tools.some(
-      (name) => name !== UNKNOWN && this.governor.active.policies.toolPolicies.namesTool(name),
+      (name) => name !== UNKNOWN && this.governor.active.policies.toolPolicies.hasRuleFor(name),
     );
   }
 

@@ -97,7 +97,7 @@ export class ToolServers {
     if (framing === 0 || earlier?.sent !== undefined) read(earlier);
     else if (messages.body.isWithheld && isDecidedByHead())
       done({ calls: [{ ...head.plain, args: UNREADABLE_ARGS }] }, undefined);
-    else if (governor.active.limitsTools || needsBody())
+    else if (governor.active.hasToolRules || needsBody())
       readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !needsWhole() }, read);
     else done({ calls: [head.plain] }, undefined);
   }

@@ -2,7 +2,7 @@
 // 1. `serve` verifies the caller, and checks that the socket can be governed.
 // 2. The socket is opened at the upstream, before the agent gets its 101.
 // 3. proxied-socket.ts connects both, and a `Session` turns their messages into calls.
-// 4. socket-call.ts hands each call to an `Exchange` (../http-proxy/exchange.ts).
+// 4. socket-call.ts hands each call to an `Exchange` (../http/exchange.ts).
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';

@@ -56,7 +56,7 @@ function toSource(page: OwnPageParts): PageSource {
     state: async () => {
       const active = governor.active.stops;
       // The history includes the agents of all of this user's runs, so the page also shows their stops.
-      const ofOthers = replay(stops.machineActs).filter(
+      const ofOthers = replay(stops.stopFileActions).filter(
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );
       return {

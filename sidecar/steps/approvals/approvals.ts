@@ -22,10 +22,10 @@ import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/
 import type { Clock } from '../../../runtime/clock.ts';
 import type {
   AdmissionStep,
+  Objection,
   OpenAdmission,
   PendingCall,
   StepRun,
-  Verdict,
 } from '../../call/admission-step.ts';
 import { limitShadowOf } from '../../call/allowed-call.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
@@ -93,15 +93,15 @@ class Asking implements StepRun {
     this.#admission = admission;
   }
 
-  judge(): Verdict | undefined {
+  judge(): Objection | undefined {
     return this.#askAbout(this.#admission.calls.filter((call) => !this.#approved.has(call)));
   }
 
-  confirm(): Verdict | undefined {
+  confirm(): Objection | undefined {
     return this.#askAbout(this.#admission.calls.filter((call) => this.#approved.get(call) === undefined));
   }
 
-  review(call: PendingCall, denial: Denial): Verdict | undefined {
+  review(call: PendingCall, denial: Denial): Objection | undefined {
     const { governor, clock } = this.#parts;
     const { rules } = governor.active.policies;
     const question = toBudgetQuestion(rules, call.request.call, denial, clock.wallMs());
@@ -149,7 +149,7 @@ class Asking implements StepRun {
   }
 
   /** Requests approval for the first of these calls that needs it, unless it would be denied even with it. */
-  #askAbout(calls: readonly PendingCall[]): Verdict | undefined {
+  #askAbout(calls: readonly PendingCall[]): Objection | undefined {
     const { governor } = this.#parts;
     for (const call of calls) {
       const { request } = call;
@@ -186,7 +186,7 @@ class Asking implements StepRun {
     question: Question,
     requirement: ApprovalRequirement,
     ofBudget?: Denial,
-  ): Verdict {
+  ): Objection {
     const { reply } = this.#park(call, question, requirement.policy);
     if (reply === undefined) return { kind: 'wait', call, waitsFor: 'lookup' };
     const { verdict } = reply;

@@ -79,7 +79,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   get isWatching(): boolean {
-    return !this.#context.governor.active.enforcesTools;
+    return !this.#context.governor.active.hasEnforcedToolRules;
   }
 
   get fields(): Fields {
@@ -94,7 +94,7 @@ export class ModelTurn implements ResponseGuard {
 
   /** The answer must pass through `response`. */
   get isGuarded(): boolean {
-    return this.#context.governor.active.seesModelTools || this.#settlesConversation;
+    return this.#context.governor.active.readsToolCallsInAnswers || this.#settlesConversation;
   }
 
   /**
@@ -195,11 +195,14 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #filterOffers(body: Buffer): Denial | undefined {
-    const { seesModelTools, policies } = this.#context.governor.active;
+    const { readsToolCallsInAnswers, policies } = this.#context.governor.active;
     const { hidesTools } = policies.toolPolicies;
     const isUnbounded = this.#facts?.isUnbounded;
     const { offerMarker } = this.dialect;
-    if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
+    if (
+      !readsToolCallsInAnswers ||
+      !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker)))
+    )
       return undefined;
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());

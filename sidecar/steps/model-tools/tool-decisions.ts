@@ -93,7 +93,7 @@ export class ToolDecisions {
   #decideOne(answered: AnsweredCall, next: () => void): boolean {
     const { toolCall } = answered;
     const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
-    if (inner === undefined && this.#context.governor.active.enforcesTools) {
+    if (inner === undefined && this.#context.governor.active.hasEnforcedToolRules) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
       answered.denied = deny(this.#context, { call, denial: UNREADABLE });
       return true;

@@ -8,10 +8,10 @@ import type { HashedCall, Lineage } from '../../../core/runaways/runaway-rules.t
 import type { Clock } from '../../../runtime/clock.ts';
 import type {
   AdmissionStep,
+  Objection,
   OpenAdmission,
   PendingCall,
   StepRun,
-  Verdict,
 } from '../../call/admission-step.ts';
 import type { SettledCall } from '../../call/call-observer.ts';
 import type { HoldCause } from '../../call/waited.ts';
@@ -57,7 +57,7 @@ class TimedHold {
   }
 
   /** Undefined once the hold is over. */
-  verdictOn(call: PendingCall): Verdict | undefined {
+  verdictOn(call: PendingCall): Objection | undefined {
     const forMs = this.#untilMs - this.#clock.nowMs();
     if (forMs <= 0 || !this.#watch.isEnforced) {
       this.#untilMs = 0;
@@ -90,7 +90,7 @@ class JudgedConversation implements StepRun {
     this.#seen = seen;
   }
 
-  judge(): Verdict | undefined {
+  judge(): Objection | undefined {
     const { calls, content } = this.#admission;
     const [call] = calls;
     if (call === undefined) return undefined;
@@ -160,7 +160,7 @@ class JudgedRetry implements StepRun {
     this.#clock = clock;
   }
 
-  judge(): Verdict | undefined {
+  judge(): Objection | undefined {
     const [call] = this.#admission.calls;
     if (call === undefined || this.#state === 'passed') return undefined;
     if (this.#state === 'new') {

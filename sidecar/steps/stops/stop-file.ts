@@ -31,14 +31,14 @@ export class StopFile {
   }
 
   /**
-   * Every act, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
+   * Every action, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
    */
   async read(): Promise<StopAction[]> {
     const { saved, unsaved } = await this.#texts();
     return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAction(value) ?? []);
   }
 
-  /** Resolves to where the act is now. On the disk it is durable. Rejects with the system's error. */
+  /** Resolves to where the action is now. On the disk it is durable. Rejects with the system's error. */
   async append(action: StopAction): Promise<'disk' | 'memory'> {
     const { saved, unsaved } = await this.#texts();
     const line = `${JSON.stringify(toActionData(action))}\n`;
@@ -55,7 +55,7 @@ export class StopFile {
   }
 
   /**
-   * Calls `changed` with all acts before it resolves, and whenever the file changes. While the file is unreadable the
+   * Calls `changed` with all actions before it resolves, and whenever the file changes. While the file is unreadable the
    * stops stay unchanged, which is logged once. Resolves to a function that ends the watch.
    */
   async watch(
@@ -114,7 +114,7 @@ function versionOf(...files: readonly (Stats | undefined)[]): string {
   return files.map((file) => file && `${file.ino} ${file.size} ${file.mtimeMs}`).join();
 }
 
-/** The stops that remain after these acts. Some may have expired since the last act. */
+/** The stops that remain after these actions. Some may have expired since the last action. */
 export function replay(actions: readonly StopAction[]): StopAction[] {
   return actions.reduce(applyAction, []);
 }

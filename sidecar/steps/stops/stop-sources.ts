@@ -100,7 +100,7 @@ export class StopSources {
   }
 
   /** The active stops that a line in the file cannot lift here. */
-  async listGuarded(): Promise<StopAction[]> {
+  async listStopsNeedingCode(): Promise<StopAction[]> {
     await this.#readFile();
     const guarded = this.#guarded === undefined ? [] : (this.#actions.get('machine') ?? []);
     return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs());
@@ -113,13 +113,13 @@ export class StopSources {
     this.#takeFile(this.#inFile);
   }
 
-  /** Every act in the stop file as last read, oldest first. */
-  get machineActs(): readonly StopAction[] {
+  /** Every action in the stop file as last read, oldest first. */
+  get stopFileActions(): readonly StopAction[] {
     return this.#inFile;
   }
 
   /**
-   * Stores an act that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
+   * Stores an action that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
    * system's error. A process that saves nothing writes only to lift a stop that is in the file.
    */
   async actConfirmed(action: StopAction): Promise<void> {

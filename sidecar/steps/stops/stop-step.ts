@@ -6,7 +6,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import type { Mode } from '../../../core/policy/policy.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
-import type { AdmissionStep, PendingCall, Verdict } from '../../call/admission-step.ts';
+import type { AdmissionStep, Objection, PendingCall } from '../../call/admission-step.ts';
 
 export function sessionsAndStops(active: ActiveRules, clock: Clock): AdmissionStep {
   const bounds = new SessionBounds();
@@ -15,7 +15,7 @@ export function sessionsAndStops(active: ActiveRules, clock: Clock): AdmissionSt
   const denialOf = (call: Call): Denial | undefined =>
     active.stopDenialOf(call) ?? sessionDenialOf(call, 'Enforce');
   const hasSessions = (): boolean => (active.policies.sessions?.length ?? 0) > 0;
-  const judge = (pending: readonly PendingCall[]): Verdict | undefined => {
+  const judge = (pending: readonly PendingCall[]): Objection | undefined => {
     for (const call of pending) {
       if (hasSessions()) bounds.begin(call.request.call, clock.wallMs());
       const denial = denialOf(call.request.call);

@@ -428,7 +428,7 @@ describe('the doctor', () => {
     const covered = new Set([
       ...MISTAKES.map(([check]) => check),
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled'],
-      // In past-checks.test.ts.
+      // In bypass-checks.test.ts.
       ...BYPASS_CHECKS.map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);

@@ -52,14 +52,14 @@ class Keeper {
   }
 }
 
-it('equal questions share a request, and its yes goes to one claim, however often that asks', () => {
+it('equal questions share a request, and its approval goes to one claim, however often that asks', () => {
   const keeper = new Keeper();
   expect([keeper.consult('a'), keeper.consult('b')]).toEqual(['open 1', 'open 1']);
   keeper.answer('1', true);
   expect(['b', 'a', 'b'].map((claim) => keeper.consult(claim))).toEqual(['yes 1', 'open 2', 'yes 1']);
 });
 
-it('in any order of events no more calls have a yes than a person gave', () => {
+it('in any order of events no more calls have an approval than a person gave', () => {
   const event = fc.tuple(fc.constantFrom('consult', 'giveBack', 'yes', 'no'), fc.integer({ min: 1, max: 4 }));
   fc.assert(
     fc.property(fc.array(event, { size: 'large' }), (events) => {
@@ -89,7 +89,7 @@ it('in any order of events no more calls have a yes than a person gave', () => {
   );
 });
 
-it('an answer can be changed until a yes is used', () => {
+it('an answer can be changed until an approval is used', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', true);
@@ -136,7 +136,7 @@ it.each([
   expect(keeper.consult('a', budgetUntil(undefined))).toBe('open 2');
 });
 
-it('a yes for a budget is for all calls and given once, and nobody is asked again while its amount is on its way', () => {
+it('an approval for a budget is for all calls and given once, and nobody is asked again while its amount is on its way', () => {
   const keeper = new Keeper();
   const question = budgetUntil(undefined);
   keeper.consult('a', question);
@@ -197,7 +197,7 @@ it('one namespace cannot take the room of all under a budget of the cluster', ()
   expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
 
-it('a yes is given back by its own claim alone, and then goes to the next', () => {
+it('an approval is given back by its own claim alone, and then goes to the next', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', true);

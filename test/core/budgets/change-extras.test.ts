@@ -6,7 +6,7 @@ import { budgetAct } from './actions.ts';
 
 const BUCKET = { ruleId: 'r', kind: 'key', key: [], payer: '' } as const;
 
-/** The extras of a budget of 100 that is spent, after these acts with the ids 0, 1, and so on. */
+/** The extras of a budget of 100 that is spent, after these actions with the ids 0, 1, and so on. */
 function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {}): Extras | undefined {
   return changes.reduce<Extras | undefined>((extras, change, at) => {
     const state = { limit: 100, spent: 100, held: 0, leased: 0, startMs: 0, ...given, extras };

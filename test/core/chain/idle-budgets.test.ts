@@ -103,7 +103,7 @@ describe('a key under resetAfterIdle', () => {
     expect(disk.records).toEqual([]);
   });
 
-  it('is kept for good once the field is removed', () => {
+  it('is kept permanently once the field is removed', () => {
     spend(100);
     start(FOR_GOOD);
     pass(9 * HOUR_MS);

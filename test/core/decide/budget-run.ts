@@ -53,7 +53,7 @@ export type BudgetRunOptions = {
 export type BudgetEnd = {
   /** Spent beyond it, in mean calls; below 0 for what was left. */
   readonly over: number;
-  /** Denials for good, while more than a typical call of the agent was left. */
+  /** Denials permanently, while more than a typical call of the agent was left. */
   readonly falseDenials: number;
   /** Answers that ended at a cap which was lowered. */
   readonly cut: number;

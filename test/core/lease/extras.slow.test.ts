@@ -19,7 +19,7 @@ const actOn = (user: string, change: BudgetChange) =>
 
 const USERS = ['ann', 'ben', 'cem'];
 
-/** Acts at random, repeats its last acts, and adds up the results. */
+/** Acts at random, repeats its last actions, and adds up the results. */
 class Person {
   readonly #choices: Choices;
   readonly #acts: { readonly act: BudgetAction; readonly user: string; units: number }[] = [];
@@ -62,7 +62,7 @@ class Person {
   }
 }
 
-it('a budget with its extras is never exceeded, whatever is lost or dead and however often acts are repeated', () => {
+it('a budget with its extras is never exceeded, whatever is lost or dead and however often actions are repeated', () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const person = new Person(seed);

@@ -1,4 +1,4 @@
-// What a sidecar that is lost for good costs a budget, and how long a share lasts without an owner.
+// What a sidecar that is lost permanently costs a budget, and how long a share lasts without an owner.
 
 import { describe, expect, it } from 'vitest';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';

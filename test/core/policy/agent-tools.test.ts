@@ -12,7 +12,7 @@ function holds(spec: object): boolean {
   const allows = allowsUnder(spec);
   expect(allows(arriving('Bash'))).toBe(false);
   const isDenied = !allows(fromModel('Bash'));
-  expect(new ToolPolicies(planOf(spec)).seesModelTools).toBe(isDenied);
+  expect(new ToolPolicies(planOf(spec)).readsToolCallsInAnswers).toBe(isDenied);
   return isDenied;
 }
 

@@ -113,9 +113,9 @@ describe('what policies say of a tool before it is called', () => {
     ['call.args.n > 1', 'Enforce', true, true],
     ['call.tool == "a"', 'Shadow', true, false],
     ['call.user == "args"', 'Enforce', false, false],
-  ])('finds whether %s in %s needs bodies to be read', (when, mode, limitsTools, enforcesTools) => {
+  ])('finds whether %s in %s needs bodies to be read', (when, mode, hasToolRules, hasEnforcedToolRules) => {
     const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
-    expect(tools).toMatchObject({ limitsTools, enforcesTools });
+    expect(tools).toMatchObject({ hasToolRules, hasEnforcedToolRules });
   });
 
   it('is the shortest wait and the longest keeping of enforced longRunning rules', () => {

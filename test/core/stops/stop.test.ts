@@ -57,7 +57,7 @@ describe('a stop', () => {
   });
 });
 
-describe('acts', () => {
+describe('actions', () => {
   const targets: StopTarget[] = [{}, { agent: 'a' }, { agent: 'a', user: 'u' }, { user: 'a' }];
   const drawn = fc.record({
     target: fc.constantFrom(...targets),

@@ -13,7 +13,7 @@ const DATA = {
   reason: 'it loops',
 };
 
-describe('a stored act', () => {
+describe('a stored action', () => {
   it('has an end and a reason only where they were given', () => {
     const { until, reason, ...bare } = DATA;
     expect([ACT, actionOf(ACT.target)].map(toActionData)).toStrictEqual([DATA, bare]);
@@ -35,7 +35,7 @@ describe('a stored list of stops', () => {
     expect(parseStopList(formatStopList(list))).toEqual(list);
   });
 
-  it('has revision 0 before the first act', () => {
+  it('has revision 0 before the first action', () => {
     expect(formatStopList(NO_STOPS)).toBe('{"revision":0,"stops":[]}');
   });
 

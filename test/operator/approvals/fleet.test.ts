@@ -51,7 +51,7 @@ function createKeeper(keys = new MemoryKeys()) {
   };
 }
 
-it('one yes is for one of the calls that wait at two sidecars, and requests persist when a replica stops', async () => {
+it('one approval is for one of the calls that wait at two sidecars, and requests persist when a replica stops', async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
   );
@@ -79,7 +79,7 @@ it('under a control plane that keeps no approvals the call is denied', async () 
   expect(reason).toBe('APPROVAL_UNAVAILABLE');
 });
 
-it('of claims that come to many replicas at once, one gets the yes', async () => {
+it('of claims that come to many replicas at once, one gets the approval', async () => {
   const keys = new MemoryKeys();
   const { keeper, store } = createKeeper(keys);
   const { id } = await keeper.consult(QUESTION, 'first');
@@ -133,7 +133,7 @@ it('a sidecar asks in its own namespace alone, and cannot give a budget another 
   expect(await keeper.answer({ id, isYes: true, by: 'bob' })).toMatchObject({ outcome: 'failed' });
 });
 
-it('the amount of a yes waits for the owner of its budget, also where the replica gets no further than storing the yes', async () => {
+it('the amount of an approval waits for the owner of its budget, also where the replica gets no further than storing the approval', async () => {
   const { keeper, store } = createKeeper();
   const { id } = await keeper.consult({ ...QUESTION, budget: BUDGET }, 'first');
   await keeper.answer({ id, isYes: true, by: 'bob', amount: '2.00' });

@@ -72,7 +72,7 @@ it('a sidecar that was denied goes on at once after a reset', async () => {
   expect(await spend(sidecar)).toBeGreaterThan(0);
 });
 
-it('an act on a budget that is not active is rejected, and its id stays free', async () => {
+it('an action on a budget that is not active is rejected, and its id stays free', async () => {
   const replica = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 1 });
   const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };
@@ -80,7 +80,7 @@ it('an act on a budget that is not active is rejected, and its id stays free', a
   expect(await post(replica, act)).toMatchObject({ extra: 1 });
 });
 
-it('a damaged act is deleted instead of being waited for', async () => {
+it('a damaged action is deleted instead of being waited for', async () => {
   const replica = await world.start(POLICY);
   const key = '/flyball/v1/budgets/asked/damaged';
   world.keys.write([], [{ kind: 'put', key, value: '{' }]);
@@ -88,7 +88,7 @@ it('a damaged act is deleted instead of being waited for', async () => {
   expect(world.keys.read(key).entries).toEqual([]);
 });
 
-it('an act from a clock that is ahead counts as made now', async () => {
+it('an action from a clock that is ahead counts as made now', async () => {
   const replica = await world.start(POLICY);
   const atMs = 2 * Date.now();
   await post(replica, budgetAct(BUCKET, { kind: 'reset' }, { atMs }));

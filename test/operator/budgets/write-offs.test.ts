@@ -89,7 +89,7 @@ it('only the newest 10,000 write-offs wait for the store', async () => {
   expect([saved.length, saved[0]?.act.bucket.key.at(-1)]).toEqual([10_000, 'user-1']);
 });
 
-it('no person can send a write-off as an act', () => {
+it('no person can send a write-off as an action', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   expect(writeOffs.map(({ act }) => parseBudgetAction(act))).toEqual([undefined]);
 });

@@ -125,7 +125,7 @@ describe('the history of the page', () => {
   });
 });
 
-describe('the acts of the page', () => {
+describe('the actions of the page', () => {
   it('keep the first answer to a request', async () => {
     const { address, pageSource } = await world.start(named('test'));
     const client = greet(address);

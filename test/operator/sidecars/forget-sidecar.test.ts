@@ -1,4 +1,4 @@
-// A sidecar whose machine is gone for good, at two replicas either of which may get the command.
+// A sidecar whose machine is gone permanently, at two replicas either of which may get the command.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';

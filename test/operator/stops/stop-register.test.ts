@@ -117,7 +117,7 @@ it('a stop works while the policies of the replica are broken', async () => {
   await untilStatus(sidecar, 403);
 });
 
-it('acts at the same time lose none of each other, up to the bound', async () => {
+it('actions at the same time lose none of each other, up to the bound', async () => {
   const keys = new MemoryKeys();
   const [one, other] = [createRegister(keys), createRegister(keys)];
   const outcomes = [];
@@ -133,7 +133,7 @@ it('acts at the same time lose none of each other, up to the bound', async () =>
   expect(await one.act(actionOf({}))).toBe('done');
 });
 
-it('a sidecar keeps its stops when etcd is emptied, and takes the next act', async () => {
+it('a sidecar keeps its stops when etcd is emptied, and takes the next action', async () => {
   const seen: string[][] = [];
   const sidecar = new ControlStops(undefined, SILENT, (stops) =>
     seen.push(stops.map(({ target }) => target.agent ?? '')),

@@ -144,7 +144,7 @@ it('the second click of a double click does nothing, whatever has moved under th
   expect(stopped(stage)).toEqual(['test-fixer']);
 });
 
-it('on a laptop each act asks for the code of the terminal, and a wrong one does nothing', async () => {
+it('on a laptop each action asks for the code of the terminal, and a wrong one does nothing', async () => {
   const stage = await open(busyScene(), { access: ACCESS.code });
   const { page } = stage;
   await stage.visit();

@@ -176,7 +176,7 @@ it('allow more ends a denial, and its undo takes back what is unspent', async ()
   ]);
 });
 
-it('a run that asks goes on after a yes, and is denied after a no', async () => {
+it('a run that asks goes on after an approval, and is denied after a no', async () => {
   const { page, call, line } = await startOwn(budget('Ask'));
   await call();
   const first = call();
@@ -189,7 +189,7 @@ it('a run that asks goes on after a yes, and is denied after a no', async () => 
   expect(await line('denied')).toMatchObject({ agents: [{ name: 'writer' }], mayAct: true });
 });
 
-it('everybody on the machine reads, under no other name than its own, and an act needs the code', async () => {
+it('everybody on the machine reads, under no other name than its own, and an action needs the code', async () => {
   const { port, call } = await startOwn(payments());
   const reader = pageAt(port);
   expect(await reader.send('session')).toMatchObject({ mayRead: true, proof: 'code' });

@@ -272,7 +272,7 @@ describe('a viewer of one namespace', () => {
   });
 });
 
-describe('acts', () => {
+describe('actions', () => {
   it('of two answers at once the first counts, and the second reads who was first', async () => {
     const { root, as, acts } = await startPage({ approvals: [requestOf('x')] });
     const replies = await Promise.all(

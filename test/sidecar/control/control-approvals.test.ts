@@ -25,7 +25,7 @@ const [FIRST, SECOND, THIRD] = ['1'.repeat(16), '2'.repeat(16), '3'.repeat(16)];
 it.each([
   ['its call', FIRST],
   ['the repeat of its call', SECOND],
-])('a yes whose reply was lost goes to %s, and to no other', async (_name, claim) => {
+])('an approval whose reply was lost goes to %s, and to no other', async (_name, claim) => {
   const keeper = new ApprovalKeeper({
     store: new LocalApprovalStore(undefined, SILENT),
     clock: createClock(),

@@ -14,7 +14,7 @@ describe('a roster with a list', () => {
 });
 
 describe('a roster without a list', () => {
-  it('has places for a bounded number of names, each its own for good', () => {
+  it('has places for a bounded number of names, each its own permanently', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < MAX_UNLISTED_AGENTS; i++) {
       expect(roster.problemOf(`a${i}`)).toBeUndefined();

@@ -1,6 +1,7 @@
 // A new admission step is this much code, and a row in sidecar/steps/steps.ts.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { AdmissionStep } from '../../../sidecar/call/admission-step.ts';
 import { denial } from '../../../sidecar/call/denials.ts';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
@@ -12,9 +13,10 @@ const CLOSED = denial('FORBIDDEN', 'TOOL_RESTRICTED', 'Deploys wait for the wind
 /** Holds deploys until a time, and denies those that cannot wait so long. */
 function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
   return {
+    judgesTools: true,
     begin: (admission) => ({
       judge: () => {
-        const call = admission.calls.find(({ request }) => request.call.tool === 'deploy');
+        const call = admission.calls.find(({ request }) => matchesTool(['deploy'], request.call.toolNames));
         const forMs = opensMs - nowMs();
         if (call === undefined || forMs <= 0) return undefined;
         return forMs > admission.deadline.leftForRule(call.request)
@@ -56,6 +58,15 @@ it('a new step holds and denies, and other calls pass at once', () => {
   send(['search']);
   pass(11);
   expect(results).toEqual(['TOOL_RESTRICTED at 0', 'allowed at 0', 'allowed at 10']);
+});
+
+it('a step that judges tools has tool calls read, also those in answers', () => {
+  const { active } = startWindow({ limits: [{ name: 'a', unit: 'Concurrency', max: 1 }] }).governor;
+  expect([
+    active.policies.toolPolicies.hasToolRules,
+    active.hasToolRules,
+    active.readsToolCallsInAnswers,
+  ]).toEqual([false, true, true]);
 });
 
 it('its hold ends when the caller leaves, and is followed by the rules that are active then', () => {

@@ -41,7 +41,7 @@ export class ToolGate {
   /** Passes an event of the upstream on to the agent, now or later. */
   pass(type: string, message: Message): void {
     const socket = this.#socket;
-    const isGuarded = socket.context.governor.active.seesModelTools || this.#waiting.length > 0;
+    const isGuarded = socket.context.governor.active.readsToolCallsInAnswers || this.#waiting.length > 0;
     if (isGuarded && MAY_HAVE_CALL.test(type)) this.#read(type, mapOf(parseJson(message.data)));
     if (this.#calls.size === 0) {
       if (type === 'response.done') this.#askedAgain = 0;

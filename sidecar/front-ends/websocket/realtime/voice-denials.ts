@@ -19,7 +19,9 @@ const TOOLS_UNGOVERNED = denial(
 
 /** Undefined unless tool calls that the sidecar cannot withhold would escape a rule. */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.active.seesModelTools && governor.active.enforcesTools ? TOOLS_UNGOVERNED : undefined;
+  return governor.active.readsToolCallsInAnswers && governor.active.hasEnforcedToolRules
+    ? TOOLS_UNGOVERNED
+    : undefined;
 }
 
 /** Why this call would be denied now. Charges nothing. */

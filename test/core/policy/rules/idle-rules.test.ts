@@ -30,7 +30,7 @@ it.each([
   expect(JSON.stringify(parse(budget))).toContain(message);
 });
 
-it('only a budget that keeps every session for good is warned of', () => {
+it('only a budget that keeps every session permanently is warned of', () => {
   const policies = [
     policyOf({}),
     policyOf({ resetAfterIdle: '1h' }),

@@ -26,7 +26,7 @@ async function startUsedUp(rest = '') {
 
 const messages = [{ role: 'user' as const, content: 'Go on.' }];
 
-it('the official SDKs wait for one request, and go on after its yes', async () => {
+it('the official SDKs wait for one request, and go on after its approval', async () => {
   const asking = await startUsedUp();
   const { openaiBaseUrl, anthropicBaseUrl, geminiBaseUrl: baseUrl, person } = asking;
   const apiKey = 'key';
@@ -50,7 +50,7 @@ it('the official SDKs wait for one request, and go on after its yes', async () =
   expect(await reasonOf(asking, HASTY)).toBe('APPROVAL_PENDING');
 });
 
-it('an SDK whose hold is over repeats by itself, and is served after the yes', async () => {
+it('an SDK whose hold is over repeats by itself, and is served after the approval', async () => {
   const asking = await startUsedUp();
   const statuses: number[] = [];
   const fetchAndAnswer: typeof fetch = async (...sent) => {
@@ -68,7 +68,7 @@ it('an SDK whose hold is over repeats by itself, and is served after the yes', a
   expect(statuses).toEqual([429, 200]);
 });
 
-it('a yes adds a quarter of the limit to its own key', async () => {
+it('an approval adds a quarter of the limit to its own key', async () => {
   const asking = await startAsking({ policies: budget(8) });
   const spend = async (user: string): Promise<number> => {
     let calls = 0;

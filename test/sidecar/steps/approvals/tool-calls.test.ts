@@ -17,7 +17,7 @@ const BIG = { amount: 500, to: 'secret-ann' };
 const NOW = { headers: HASTY };
 
 describe('over HTTP', () => {
-  it('a call waits for a yes, goes on unchanged, and the next one needs its own', async () => {
+  it('a call waits for an approval, goes on unchanged, and the next one needs its own', async () => {
     const asking = await startAsking();
     const { person, bank, told, sidecar, url } = asking;
     expect(await pay(asking, { amount: 100 })).toBe('paid');
@@ -37,7 +37,7 @@ describe('over HTTP', () => {
     expect(JSON.stringify([told, entry])).not.toContain('secret');
   });
 
-  it('a yes holds for the repeat of a call that gave up, and for nothing else', async () => {
+  it('an approval holds for the repeat of a call that gave up, and for nothing else', async () => {
     const asking = await startAsking();
     expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_PENDING');
     await asking.person.answerNext(true);
@@ -50,14 +50,14 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it('a yes is not for a call that differs only in what was cut', async () => {
+  it('an approval is not for a call that differs only in what was cut', async () => {
     const asking = await startAsking();
     await pay(asking, { memo: `${'x'.repeat(2_000)}a` }, NOW);
     await asking.person.answerNext(true);
     expect(await pay(asking, { memo: `${'x'.repeat(2_000)}b` }, NOW)).toBe('APPROVAL_PENDING');
   });
 
-  it('a no denies the call and its repeats, until a yes replaces it', async () => {
+  it('a no denies the call and its repeats, until an approval replaces it', async () => {
     const asking = await startAsking();
     const paying = pay(asking, BIG);
     const { id } = await asking.person.answerNext(false);
@@ -66,7 +66,7 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it('a call that a limit denies leaves the yes to its repeat', async () => {
+  it('a call that a limit denies leaves the approval to its repeat', async () => {
     const asking = await startAsking({
       policies: payments(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']),
     });
@@ -78,7 +78,7 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it('a caller that leaves takes no yes with it', async () => {
+  it('a caller that leaves takes no approval with it', async () => {
     const asking = await startAsking();
     const left = new AbortController();
     const paying = pay(asking, BIG, { signal: left.signal }).catch(() => 'left');
@@ -120,7 +120,7 @@ describe('over HTTP', () => {
     );
   });
 
-  it('a task stays queued while it waits, and runs after the yes', async () => {
+  it('a task stays queued while it waits, and runs after the approval', async () => {
     const policies = payments(undefined, '  longRunning: [{tools: [make_payment], after: 0s}]\n');
     const { url, person, bank, metrics } = await startAsking({ policies });
     const caller = callerAt(url);
@@ -159,7 +159,7 @@ describe('over HTTP', () => {
 });
 
 describe('over other protocols', () => {
-  it('a batch of MCP calls of which one is denied uses no yes', async () => {
+  it('a batch of MCP calls of which one is denied uses no approval', async () => {
     const { url, person, bank } = await startAsking();
     const send = async (...amounts: number[]): Promise<string> => {
       const calls = amounts.map((amount, id) => ({
@@ -183,7 +183,7 @@ describe('over other protocols', () => {
     expect([await send(500), bank.calls.length]).toEqual(['{}', 1]);
   });
 
-  it('gRPC: Check requests no approval, and Reserve waits for the yes', async ({ onTestFinished }) => {
+  it('gRPC: Check requests no approval, and Reserve waits for the approval', async ({ onTestFinished }) => {
     const { sidecar, person } = await startAsking({ settings: { grpcPort: 0, grace: 0 } });
     const client = new LimitsClient(sidecar.grpcTarget ?? '');
     onTestFinished(() => client.close());
@@ -201,7 +201,7 @@ describe('over other protocols', () => {
 describe('in the answer of a model', () => {
   const content = [{ type: 'tool_use', id: 't', name: 'make_payment', input: BIG }];
 
-  it('the SDK gets the call after the yes, and the agent makes it once without another', async () => {
+  it('the SDK gets the call after the approval, and the agent makes it once without another', async () => {
     const governed = await startScripted(payments(), PERSON);
     void governed.answer({ content });
     const client = new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });

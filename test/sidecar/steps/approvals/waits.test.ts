@@ -76,7 +76,7 @@ it.each([
   expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
 });
 
-it('after a late yes a call is still held for its limits, until its time is over', async () => {
+it('after a late approval a call is still held for its limits, until its time is over', async () => {
   const limits = [{ name: 'slow', unit: 'ToolCalls', rates: [{ limit: 1, window: '30s' }] }];
   const { send, pass, approve, results } = startGate({ ...PAYMENTS, limits });
   send();
@@ -95,7 +95,7 @@ it('after a late yes a call is still held for its limits, until its time is over
   ]);
 });
 
-it('two equal calls of one request pass after two yeses, and ask nothing meanwhile', async () => {
+it('two equal calls of one request pass after two approvals, and ask nothing meanwhile', async () => {
   const { submit, keeper, pass, approve } = startGate(PAYMENTS);
   const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
   const results: string[] = [];
@@ -157,7 +157,7 @@ it.each([
   expect([opened.length, results[1]?.[0]]).toEqual([requests, result]);
 });
 
-it('one yes is enough for what a call lacks of a sum, and its amount does not give the argument away', async () => {
+it('one approval is enough for what a call lacks of a sum, and its amount does not give the argument away', async () => {
   const sum = { unit: 'ArgumentSum', argument: 'amount', match: { tools: ['pay'] } };
   const { keeper, send, pass, approve, results } = startGate({
     limits: [{ ...budgetOf('paid', 'Day', 'Ask'), ...sum, budget: { limit: 1_000, period: 'Day' } }],
@@ -170,7 +170,7 @@ it('one yes is enough for what a call lacks of a sum, and its amount does not gi
   expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
 });
 
-it('a call keeps the yes for its tool while a person is asked about its budget', async () => {
+it('a call keeps the approval for its tool while a person is asked about its budget', async () => {
   const { send, pass, approve, opened, results } = startGate({
     ...PAYMENTS,
     limits: [budgetOf('day', 'Day', 'Ask')],
@@ -201,7 +201,7 @@ it('a call that was counted in an answer is not counted again after a question a
   expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
 });
 
-it('a yes for a budget does not approve a tool call of an answer under a later rule', async () => {
+it('an approval for a budget does not approve a tool call of an answer under a later rule', async () => {
   const limits = [
     { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
     { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },

@@ -11,7 +11,7 @@ import { start } from '../model-tools/forms.ts';
 
 const WIDE = '{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}';
 
-/** Payments above 100 need a yes. */
+/** Payments above 100 need an approval. */
 export function payments(limits: readonly string[] = [WIDE], rest = ''): string {
   return policyOf(
     limits,
