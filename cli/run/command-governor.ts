@@ -16,10 +16,10 @@ import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { chooseAgentName } from '../naming/agent-name.ts';
 import { overriddenProviders } from '../serve/environment.ts';
+import { logOf, podName, type StandaloneOptions, startStandalone } from '../serve/in-process-sidecar.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
 import { SavedDecisions } from '../serve/saved-decisions.ts';
-import { logOf, podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
 import { join } from './join.ts';
 

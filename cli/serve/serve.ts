@@ -13,9 +13,9 @@ import { errStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { describePlainUpstreams, grpcEnvironment } from './environment.ts';
+import { podName, type StandaloneStart, startStandalone } from './in-process-sidecar.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
-import { podName, type StandaloneStart, startStandalone } from './standalone.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 
 const TABLE = {
