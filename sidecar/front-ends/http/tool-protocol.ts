@@ -1,6 +1,6 @@
-// The port behind which the protocols of tool servers live. A protocol is a folder such as sidecar/mcp/, and a row in
-// sidecar/start/tool-protocols.ts. The rows are asked in their order. A request that none takes is plain HTTP: one call of the tool
-// that its path names.
+// The port behind which the protocols of tool servers live. A protocol is a folder in sidecar/, and a row in
+// sidecar/start/tool-protocols.ts. The rows are asked in their order. A request that none takes is plain HTTP: one call
+// of the tool that its path names.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../../core/call/cost.ts';
