@@ -13,7 +13,7 @@ import {
 } from '../../core/decide/cheaper-models.ts';
 import { Decider } from '../../core/decide/decider.ts';
 import type { Decision, FinalDecision } from '../../core/decide/decision.ts';
-import { actualOf } from '../../core/decide/settlement.ts';
+import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import { Agenda } from '../../core/simulate/agenda.ts';
@@ -153,12 +153,35 @@ export class SimulatedSidecar {
     this.#moveTo(this.#nextMs());
     if (this.#agenda.nextMs <= this.#nowMs) this.#agenda.take()?.();
     if (this.#held.size > 0) this.#topUp();
+    this.#wake();
+  }
+
+  #wake(): void {
+    let isFreed = false;
     for (const { held, decision } of this.#decider.wake(this.#nowMs)) {
       const attempt = this.#held.get(held);
       if (attempt === undefined) throw new Error('a held call was decided that nobody waits for');
       this.#held.delete(held);
-      this.#next(attempt, decision);
+      const again = this.#chooseAgain(attempt);
+      if (again === undefined) this.#next(attempt, decision);
+      else {
+        if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, this.#nowMs);
+        this.#decide(again);
+        isFreed = true;
+      }
     }
+    if (isFreed) this.#wake();
+  }
+
+  /** The call with the model that it would get now; undefined if it keeps its model. See sidecar/steps/cheaper-models.ts. */
+  #chooseAgain(attempt: Attempt): Attempt | undefined {
+    if (attempt.offers.length === 0) return undefined;
+    const fresh = { ...attempt, metered: this.#meter.open(attempt.given), changedBy: undefined };
+    this.#findOffers(fresh);
+    if (fresh.metered.call.model === attempt.metered.call.model) return undefined;
+    const preview = this.#decider.check(this.#toRequest(fresh, fresh.metered), this.#nowMs);
+    const isDeniedAgain = preview.kind === 'deny' && offersInsteadOf(preview.denial, fresh.offers).length > 0;
+    return attempt.changedBy !== undefined && isDeniedAgain ? undefined : fresh;
   }
 
   #moveTo(nowMs: number): void {
