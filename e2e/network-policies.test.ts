@@ -18,7 +18,7 @@ afterAll(() => flyball?.cluster.stop());
 
 /** What docs/kubernetes.md tells people to apply for their agents. */
 function policyOfPage(): string {
-  const page = readFileSync(new URL('../docs/kubernetes.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../docs/kubernetes/install.md', import.meta.url), 'utf8');
   const [, policy] = /```yaml\n([^`]*kind: NetworkPolicy[^`]*)```/.exec(page) ?? [];
   if (policy === undefined) throw new Error('the page has no NetworkPolicy');
   return policy;
