@@ -18,6 +18,9 @@
  * Left out: the sizes of allowances and shares, and which calls wait, which do not affect safety; and budgets, whose
  * allowances refill nothing. With ASKS 0, a sidecar never holds more than its allowance could save up. A grant beyond
  * that, if it is in transit when the owner dies, may be spent on top of the limit, once for each sidecar.
+ *
+ * Different in the code: this model withholds what a disconnected sidecar returns (SILENT_GIVES_BACK). bucket-shares.ts
+ * takes it back at once, as far as it fits beside what is set aside for that sidecar. Only simulations check that.
  */
 
 /* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
