@@ -176,7 +176,7 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, OpenClaw, ...) under limits and tool rules, on loopback only; 4 GB, needs Linux
 	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/main.ts
-	$(NODE) scripts/generate-signal-docs.ts
+	$(NODE) scripts/generate-reference.ts
 
 .cache/released/%/.built:
 	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }
@@ -230,7 +230,7 @@ BENCH_PEERS = .cache/proof/envoy/.installed $(if $(shell PATH="$$PATH:/usr/sbin"
 
 # A peer that fails to install is reported as left out.
 .PHONY: bench
-bench: build-bench ## measure against Envoy, nginx and Node, and write docs/performance.md; ONLY=proxy selects one benchmark, WRITE=0 only prints
+bench: build-bench ## measure against Envoy, nginx and Node, and write bench/results.md; ONLY=proxy selects one benchmark, WRITE=0 only prints
 	-@$(MAKE) --no-print-directory --silent --keep-going $(BENCH_PEERS)
 	@$(NODE) bench/main.ts $(ONLY) $(if $(filter 0,$(WRITE)),,--write)
 

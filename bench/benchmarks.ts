@@ -1,4 +1,4 @@
-// The benchmarks by name, in the order of docs/performance.md.
+// The benchmarks by name, in the order of bench/results.md.
 
 /** The cost of a call through the sidecar, compared with other proxies. */
 const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];

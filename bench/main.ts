@@ -1,6 +1,6 @@
 // Runs the sidecar's benchmarks, or the named benchmarks and groups (benchmarks.ts), and describes the machine.
 //
-// With `--write`, their output replaces their sections in docs/performance.md.
+// With `--write`, their output replaces their sections in bench/results.md.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,12 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { ALL, GROUPS, SIDECAR } from './benchmarks.ts';
 import { machineLine } from './machine-line.ts';
-import {
-  type BenchmarkResult,
-  readPerformancePage,
-  readProof,
-  renderPerformancePage,
-} from './performance-page.ts';
+import { type BenchmarkResult, readProof, readResultsPage, renderResultsPage } from './results-page.ts';
 
 /** Longest time for one benchmark: ten minutes for each start (fresh-starts.ts), and at least for three. */
 const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '', 10) || 0);
@@ -57,9 +52,9 @@ const results: BenchmarkResult[] = [];
 const names = words.length === 0 ? SIDECAR : words.flatMap((word) => GROUPS[word] ?? []);
 for (const name of names) results.push(await run(name, machine));
 if (process.argv.includes('--write')) {
-  const page = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
+  const page = fileURLToPath(new URL('./results.md', import.meta.url));
   const before = readFileSync(page, 'utf8');
-  const known = [...results, ...readPerformancePage(before)];
+  const known = [...results, ...readResultsPage(before)];
   const ordered = ALL.flatMap((name) => known.find((result) => result.name === name) ?? []);
-  writeFileSync(page, renderPerformancePage(ordered) + readProof(before));
+  writeFileSync(page, renderResultsPage(ordered) + readProof(before));
 }

@@ -1,6 +1,6 @@
-// `make proof`: the same agents under the same budget, with faults, through Flyball and its peers (docs/performance.md, "Proof").
+// `make proof`: the same agents under the same budget, with faults, through Flyball and its peers (bench/README.md, "Proof").
 //
-// ONLY names gateways, SEED draws other calls, WRITE=1 puts the figures into that page. Exit code 1 when Flyball is over what it promises.
+// ONLY names gateways, SEED draws other calls, WRITE=1 puts the figures into bench/results.md. Exit code 1 when Flyball is over what it promises.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -17,7 +17,7 @@ import { renderTables, withFigures } from './table.ts';
 import { type Trial, tryGateway } from './trial.ts';
 
 const { ONLY = '', SEED = '1', WRITE = '' } = process.env;
-const PAGE = new URL('../../docs/performance.md', import.meta.url);
+const PAGE = new URL('../results.md', import.meta.url);
 
 const known = [...FLYBALLS, ...LITELLMS, ENVOY, ...outsidePeers(process.env)];
 const ids = known.map(({ id }) => id);

@@ -1,4 +1,4 @@
-// Gateways that `PEER_NAME=PATH` names. The contract is in docs/performance.md, "Another gateway".
+// Gateways that `PEER_NAME=PATH` names. The contract is in bench/README.md, "Another gateway".
 
 import { resolve } from 'node:path';
 import { type Deployment, type Gateway, INSTANCES, type Site } from './gateway.ts';

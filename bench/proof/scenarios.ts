@@ -22,7 +22,7 @@ export const MOST_BUDGETS = 3;
 
 const CROWD = { agents: 32, tokenMs: 20, abortShare: 0 };
 
-/** docs/performance.md describes them. */
+/** bench/README.md describes them. */
 export const SCENARIOS: readonly Scenario[] = [
   { name: 'calm', agents: 2, tokenMs: 1, abortShare: 0 },
   { name: 'crowd', ...CROWD },

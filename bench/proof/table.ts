@@ -1,4 +1,4 @@
-// Renders the figures as Markdown that is also readable in a terminal, and puts them into docs/performance.md.
+// Renders the figures as Markdown that is also readable in a terminal, and puts them into bench/results.md.
 
 import { judge, type Yardstick } from './judge.ts';
 import type { Books } from './play.ts';

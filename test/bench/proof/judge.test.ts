@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { readProof } from '../../../bench/performance-page.ts';
 import { brokenPromises } from '../../../bench/proof/judge.ts';
 import { SCENARIOS } from '../../../bench/proof/scenarios.ts';
 import { renderTables, withFigures } from '../../../bench/proof/table.ts';
 import type { Trial } from '../../../bench/proof/trial.ts';
+import { readProof } from '../../../bench/results-page.ts';
 
 const YARDSTICK = { scenarios: SCENARIOS.slice(0, 1), budgetTokens: 10_000, meanCallTokens: 100 };
 
@@ -54,10 +54,12 @@ test('a run in which Flyball did not run fails, and one without a peer does not'
 });
 
 test('a run replaces only the figures of the last one, in the section that the benchmarks keep', () => {
-  const page = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../bench/results.md', import.meta.url), 'utf8');
   const written = withFigures(withFigures(page, 'first figures'), 'second $& figures');
 
   expect(written).not.toContain('first figures');
-  expect(readProof(written)).toMatch(/^\n## Proof\n.*second \$& figures.*### Method/s);
+  expect(readProof(written)).toMatch(
+    /^\n## Proof\n.*second \$& figures.*<!-- end of what make proof writes -->/s,
+  );
   expect(written.replace(readProof(written), '')).toBe(page.replace(readProof(page), ''));
 });

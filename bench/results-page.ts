@@ -1,0 +1,75 @@
+// bench/results.md, made from what the benchmarks printed.
+
+import { readFileSync } from 'node:fs';
+import { isMet, TARGETS } from './targets.ts';
+
+/** What one benchmark printed. */
+export type BenchmarkResult = {
+  readonly name: string;
+  /** Where and when. */
+  readonly machine: string;
+  readonly lines: readonly string[];
+};
+
+const RATIO = /^ratio (\S+) (\S+)$/;
+
+/** As `renderResult` writes it. */
+const RESULT = /^`bench\/(\S+)\.ts` on (.+)\n\n```\n([^`]*)\n```$/gm;
+
+/** What an earlier page has. */
+export function readResultsPage(page: string): readonly BenchmarkResult[] {
+  return [...page.matchAll(RESULT)].map(([, name = '', machine = '', text = '']) => ({
+    name,
+    machine,
+    lines: text.split('\n'),
+  }));
+}
+
+/** The last section of a page, which belongs to `make proof`. */
+export function readProof(page: string): string {
+  return /\n## Proof\n.*/s.exec(page)?.[0] ?? '';
+}
+
+/** The page in Markdown, up to that section. */
+export function renderResultsPage(results: readonly BenchmarkResult[]): string {
+  return `# Benchmark results
+
+\`make bench\` and \`make proof WRITE=1\` write this file. The [README](README.md) says how to run them, and how to read
+their output. [Performance](../docs/project/performance.md) has the summary for users.
+
+## Against the targets
+
+${renderTargets(results)}
+${results.map(renderResult).join('\n')}`;
+}
+
+function renderTargets(results: readonly BenchmarkResult[]): string {
+  const rows = results.flatMap(({ lines }) =>
+    lines.flatMap((line) => {
+      const [, name = '', value = ''] = RATIO.exec(line) ?? [];
+      const target = TARGETS[name];
+      if (target === undefined) return [];
+      const verdict = isMet(target, Number(value)) ? 'yes' : '**no**';
+      const range = lines.find((other) => other.startsWith(`range ${name} `))?.slice(`range ${name} `.length);
+      return [`| ${name} | ${target.kind} ${target.value} | ${value} | ${range ?? '-'} | ${verdict} |\n`];
+    }),
+  );
+  return `| ratio | target | measured | range | met |\n|---|---|---|---|---|\n${rows.join('')}`;
+}
+
+function renderResult({ name, machine, lines }: BenchmarkResult): string {
+  return `## ${questionOf(name)}
+
+\`bench/${name}.ts\` on ${machine}
+
+\`\`\`
+${lines.join('\n')}
+\`\`\`
+`;
+}
+
+/** The first line of a benchmark is its question. */
+function questionOf(name: string): string {
+  const source = readFileSync(new URL(`./${name}.ts`, import.meta.url), 'utf8');
+  return source.slice(0, source.indexOf('\n')).replace(/^\/\/ /, '');
+}
