@@ -28,5 +28,5 @@ export function idOf(notice: Notice, { source }: Origin): string {
 
 /** The link to the notice's section of the runbook. */
 export function runbookOf({ kind }: Notice, { runbook }: Origin): string {
-  return `${runbook?.href.replace(/#.*/, '') ?? 'docs/notices.md'}#${kind.toLowerCase()}`;
+  return `${runbook?.href.replace(/#.*/, '') ?? 'docs/help/runbook.md'}#${kind.toLowerCase()}`;
 }

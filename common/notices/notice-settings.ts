@@ -46,7 +46,7 @@ export const NOTICE_SETTINGS = {
   noticeRunbook: {
     env: 'FLYBALL_NOTICE_RUNBOOK',
     parser: url('https://wiki.example.com/flyball/notices'),
-    doc: 'The URL of docs/notices.md, or of your own version of it. Notices link to its sections.',
+    doc: 'The URL of docs/help/runbook.md, or of your own version of it. Notices link to its sections.',
   },
 } as const satisfies SettingsTable;
 

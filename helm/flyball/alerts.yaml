@@ -1,4 +1,4 @@
-# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart replaces docs/notices.md with
+# Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart replaces docs/help/runbook.md with
 # notices.runbookUrl.
 groups:
 - name: flyball
@@ -10,7 +10,7 @@ groups:
     annotations:
       summary: The control plane of Flyball cannot reach etcd
       description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied until etcd is back. Check the pods of etcd and their volumes.
-      runbook_url: docs/notices.md#flyballwithoutetcd
+      runbook_url: docs/help/runbook.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # If no replica runs, there is no series to sum.
     expr: 64 - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0
@@ -19,7 +19,7 @@ groups:
     annotations:
       summary: '{{ $value }} of 64 shards of the shared limits have no owner'
       description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied. Check the pods of the control plane.
-      runbook_url: docs/notices.md#flyballshardswithoutowner
+      runbook_url: docs/help/runbook.md#flyballshardswithoutowner
   - alert: FlyballSidecarsWithoutOwner
     expr: count(count by (instance) (flyball_ownerless_limits)) > 0
     for: 2m
@@ -27,7 +27,7 @@ groups:
     annotations:
       summary: '{{ $value }} sidecars cannot reach the owner of a shared limit'
       description: They stay ready, and use their fallback allowances for rates and their shares of budgets. failureMode decides about other calls. Run kubectl flyball doctor for the cause.
-      runbook_url: docs/notices.md#flyballsidecarswithoutowner
+      runbook_url: docs/help/runbook.md#flyballsidecarswithoutowner
   - alert: FlyballAgentsDenied
     # A takeover ends within the window, so it does not fire the alert.
     expr: sum by (namespace) (rate(flyball_decisions_total{outcome="deny",class="UNAVAILABLE"}[2m])) > 0
@@ -36,7 +36,7 @@ groups:
     annotations:
       summary: 'Agents in {{ $labels.namespace }} are denied because their limits cannot be checked'
       description: The cause is not an exceeded limit. A shared limit has no owner, a sidecar has no policies, or usage cannot be saved. Run kubectl flyball doctor to see which.
-      runbook_url: docs/notices.md#flyballagentsdenied
+      runbook_url: docs/help/runbook.md#flyballagentsdenied
   - alert: FlyballPolicyNotEnforced
     expr: max by (policy, reason) (flyball_operator_unready_policies) > 0
     for: 10m
@@ -44,7 +44,7 @@ groups:
     annotations:
       summary: 'The policy {{ $labels.policy }} is not enforced: {{ $labels.reason }}'
       description: Agents may run without its limits. Run kubectl describe on the policy to see the pods and the fix.
-      runbook_url: docs/notices.md#flyballpolicynotenforced
+      runbook_url: docs/help/runbook.md#flyballpolicynotenforced
   - alert: FlyballCallsPastSidecar
     # A sidecar reports a direct connection for ten minutes, so one connection is enough.
     expr: count by (namespace, upstream) (flyball_past_sidecar{certainty="sure"} > 0)
@@ -53,7 +53,7 @@ groups:
     annotations:
       summary: '{{ $value }} pods in {{ $labels.namespace }} call {{ $labels.upstream }} past their sidecar'
       description: No limit or budget counts these calls. Run kubectl flyball doctor to see the pods and the fix.
-      runbook_url: docs/notices.md#flyballcallspastsidecar
+      runbook_url: docs/help/runbook.md#flyballcallspastsidecar
   - alert: FlyballBudgetNearlySpent
     expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
     for: 1m
@@ -61,7 +61,7 @@ groups:
     annotations:
       summary: '{{ $value | humanizePercentage }} of the budget {{ $labels.policy }}/{{ $labels.limit }} is spent'
       description: This is the budget's most used key. Its calls are denied once it is used up. Run kubectl flyball top to see the key.
-      runbook_url: docs/notices.md#flyballbudgetnearlyspent
+      runbook_url: docs/help/runbook.md#flyballbudgetnearlyspent
   - alert: FlyballWebhookFailing
     # Retries are up to five minutes apart. A dropped notice is not retried, so one drop fires the alert.
     expr: >-
@@ -74,7 +74,7 @@ groups:
     annotations:
       summary: 'Flyball cannot deliver messages to the receiver for {{ $labels.receiver }}'
       description: Limits are still enforced, but notifications may be lost. The log line "was not delivered" has the host and the status.
-      runbook_url: docs/notices.md#flyballwebhookfailing
+      runbook_url: docs/help/runbook.md#flyballwebhookfailing
   - alert: FlyballAdmissionFailing
     # Only the API server knows of requests that never arrive. A series begins with its first failure, which increase() does not see.
     expr: >-
@@ -87,7 +87,7 @@ groups:
     annotations:
       summary: The admission webhook of Flyball fails
       description: New pods start without a sidecar, or are not created if failurePolicy is Fail. Run kubectl flyball doctor for the cause and the pods to restart.
-      runbook_url: docs/notices.md#flyballadmissionfailing
+      runbook_url: docs/help/runbook.md#flyballadmissionfailing
   - alert: FlyballSidecarsNotScraped
     expr: max(flyball_control_sidecars) > 0 and absent(flyball_control_replicas)
     for: 10m
@@ -95,7 +95,7 @@ groups:
     annotations:
       summary: Sidecars are running, but Prometheus scrapes none of them
       description: Limits are still enforced, but the alerts on denied agents and on sidecars without an owner cannot fire. Check the PodMonitor, and the network policies for port 15582.
-      runbook_url: docs/notices.md#flyballsidecarsnotscraped
+      runbook_url: docs/help/runbook.md#flyballsidecarsnotscraped
   - alert: FlyballWithoutPublisher
     expr: (sum(flyball_control_publisher) or vector(0)) < 1
     for: 2m
@@ -103,7 +103,7 @@ groups:
     annotations:
       summary: No replica publishes policies
       description: Changes to policies do not take effect. Active policies stay active. Check the pods of the control plane and of etcd.
-      runbook_url: docs/notices.md#flyballwithoutpublisher
+      runbook_url: docs/help/runbook.md#flyballwithoutpublisher
   - alert: FlyballSidecarsBehind
     # Every replica counts every sidecar.
     expr: max(sum without (policies) (flyball_control_sidecars{policies=~"older|refused"})) > 0
@@ -112,7 +112,7 @@ groups:
     annotations:
       summary: '{{ $value }} sidecars do not enforce the newest policies'
       description: Run kubectl get ratelimitpolicies.flyball.dev -A to see the affected policies.
-      runbook_url: docs/notices.md#flyballsidecarsbehind
+      runbook_url: docs/help/runbook.md#flyballsidecarsbehind
   - alert: FlyballUseNotSaved
     expr: sum(increase(flyball_control_use_writes_total{outcome="failed"}[5m])) > 0
     for: 5m
@@ -120,7 +120,7 @@ groups:
     annotations:
       summary: The usage of budgets cannot be saved
       description: Calls under budgets are denied meanwhile. Check whether etcd is full.
-      runbook_url: docs/notices.md#flyballusenotsaved
+      runbook_url: docs/help/runbook.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
     expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
     for: 10m
@@ -128,7 +128,7 @@ groups:
     annotations:
       summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once it is full, policies and budgets cannot be written.
-      runbook_url: docs/notices.md#flyballetcdnearlyfull
+      runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
 # Slow growth of usage across all sidecars: docs/runaways.md.
 - name: flyball-creep
   interval: 15m
@@ -154,4 +154,4 @@ groups:
     annotations:
       summary: 'Many callers together use {{ $labels.upstream }} {{ $labels.model }} far more than a week ago'
       description: The 4 heaviest callers are left out, so no single caller explains the growth. The series subject:flyball_use:increase1d shows the usage of each caller.
-      runbook_url: docs/notices.md#flyballusecreeps
+      runbook_url: docs/help/runbook.md#flyballusecreeps

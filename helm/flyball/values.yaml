@@ -135,7 +135,7 @@ notices:
   secret: ''
   # The source that notices show, such as the name of the cluster.
   source: ''
-  # URL of docs/notices.md, or of your own version of it. Notices and alerts link to its sections.
+  # URL of docs/help/runbook.md, or of your own version of it. Notices and alerts link to its sections.
   runbookUrl: ''
   # Ports of the receivers, which the NetworkPolicy allows. [ports]
   ports: [443, 9093]

@@ -194,10 +194,10 @@ it('each alert fires for its cause, names it, and does not fire for transient pr
 });
 
 it('each alert and each notice has a section of the runbook', () => {
-  const page = readFileSync(new URL('../../docs/notices.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/help/runbook.md', import.meta.url), 'utf8');
   const sections = [...page.matchAll(/^### (Flyball\w+)$/gm)].map(([, name]) => name);
   expect(sections.sort()).toEqual([...RULES.map(({ alert }) => alert), ...Object.keys(NOTICE_KINDS)].sort());
   expect(RULES.map(({ annotations }) => annotations?.runbook_url)).toEqual(
-    RULES.map(({ alert }) => `docs/notices.md#${alert?.toLowerCase()}`),
+    RULES.map(({ alert }) => `docs/help/runbook.md#${alert?.toLowerCase()}`),
   );
 });

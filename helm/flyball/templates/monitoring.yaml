@@ -37,7 +37,7 @@ metadata:
   name: {{ $.Release.Name }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
-spec: {{- $.Files.Get "alerts.yaml" | replace "docs/notices.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/notices.md")) | nindent 2 }}
+spec: {{- $.Files.Get "alerts.yaml" | replace "docs/help/runbook.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/help/runbook.md")) | nindent 2 }}
 {{- end }}
 {{- if .dashboard }}
 ---
