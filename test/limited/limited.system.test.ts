@@ -302,7 +302,7 @@ describe('Python', () => {
 });
 
 describe('docs/clients.md', () => {
-  const page = readFileSync(join(ROOT, 'docs/clients.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/guides/your-own-code.md'), 'utf8');
   beforeAll(() => {
     for (const [, text = '', name = ''] of page.matchAll(/^```\w+\n((?:#|\/\/) (\S+)\n[\s\S]*?)^```$/gm))
       project.folder.write(name, text);

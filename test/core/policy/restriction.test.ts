@@ -179,7 +179,7 @@ describe.each([
 });
 
 it.each([
-  'docs/tools.md',
+  'docs/guides/tools-and-approvals.md',
   'examples/policies/mail.yaml',
 ])('the policy of %s lets no address hide before ours', (file) => {
   const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');

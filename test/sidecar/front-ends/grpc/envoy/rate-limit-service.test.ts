@@ -102,9 +102,12 @@ describe('ShouldRateLimit', () => {
     expect(await usageOf(world)).toMatchObject([{ outputTokens: 240 }]);
   });
 
-  it("prices each kind of token that the docs' descriptors for agentgateway report", async () => {
-    const page = readFileSync(new URL('../../../../../docs/envoy.md', import.meta.url), 'utf8');
-    const units = [...page.matchAll(/key: unit, value: '"(\w+)"'.*\n +type: tokens\n +cost: /g)];
+  it("prices each kind of token that the example's descriptors for agentgateway report", async () => {
+    const example = readFileSync(
+      new URL('../../../../../examples/envoy/agentgateway.yaml', import.meta.url),
+      'utf8',
+    );
+    const units = [...example.matchAll(/key: unit, value: '"(\w+)"'.*\n +type: tokens\n +cost: /g)];
     const used: Record<string, number> = {
       input_tokens: 40_000,
       cache_read_tokens: 8_000,
