@@ -1,42 +1,10 @@
 // Entry point of the `flyball` command, and of `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
-import type { Command, Program, Terminal } from './command/command.ts';
+import type { Program, Terminal } from './command/command.ts';
 import { runProgram } from './command/run-program.ts';
+import { loadCommands } from './commands.ts';
 import { createProcessTerminal } from './terminal/process-terminal.ts';
-
-/**
- * The commands, in the order of the help. They are loaded lazily, so that a sidecar keeps no other command in memory.
- */
-const COMMANDS = {
-  run: async () => (await import('./run/run.ts')).run,
-  serve: async () => (await import('./serve/serve.ts')).serve,
-  token: async () => (await import('./team/token.ts')).token,
-  mcp: async () => (await import('./mcp/command.ts')).mcp,
-  rename: async () => (await import('./naming/rename.ts')).rename,
-  control: async () => (await import('./control/control.ts')).control,
-  operator: async () => (await import('./control/operator.ts')).operator,
-  'etcd-member': async () => (await import('./control/etcd-member.ts')).etcdMember,
-  inject: async () => (await import('./inject/inject.ts')).inject,
-  init: async () => (await import('./init/command.ts')).init,
-  import: async () => (await import('./import/command.ts')).importLimits,
-  check: async () => (await import('./policy/check.ts')).check,
-  explain: async () => (await import('./explain/explain.ts')).explain,
-  doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
-  top: async () => (await import('./top/top.ts')).top,
-  // Several commands, which are loaded for any word that has no row of its own.
-  admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
-  forget: async () => (await import('./control/forget.ts')).forget,
-  usage: async () => (await import('./history/usage.ts')).usage,
-  budget: async () => (await import('./budgets/command.ts')).budget,
-  suggest: async () => (await import('./suggest/suggest.ts')).suggest,
-  simulate: async () => (await import('./simulate/command.ts')).simulate,
-  prices: async () => (await import('./prices/prices.ts')).prices,
-  backup: async () => (await import('./control/backup.ts')).backup,
-  audit: async () => (await import('./control/audit.ts')).audit,
-  completion: async (): Promise<Command> =>
-    (await import('./completion/command.ts')).createCompletion(() => loadCommands(undefined)),
-};
 
 const FLYBALL: Omit<Program, 'commands'> = {
   name: 'flyball',
@@ -66,18 +34,6 @@ async function main(args: readonly string[]): Promise<number> {
   // Loaded lazily, to save memory in a sidecar.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
   return runProgram(KUBECTL_FLYBALL, args.slice(1), host);
-}
-
-/** Loads the command with this name, or all commands if there is no such command. */
-async function loadCommands(word: string | undefined): Promise<readonly Command[]> {
-  const all = Object.entries(COMMANDS);
-  const load = async (rows: typeof all): Promise<readonly Command[]> => {
-    const commands = (await Promise.all(rows.map(([, loadRow]) => loadRow()))).flat();
-    return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
-  };
-  const row = all.find(([name]) => name === word) ?? ['admin', COMMANDS.admin];
-  const commands = await load([row]);
-  return commands.some(({ name }) => name === word) ? commands : load(all);
 }
 
 /** Reads the version from package.json, two folders above the bundle. */

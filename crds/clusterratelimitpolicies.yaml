@@ -117,7 +117,7 @@ spec:
                   default: Enforce
                 priority:
                   description: 'The weight of the selected agents when they compete with others for an exhausted shared limit: see
-                    "Priorities" in docs/policy-reference.md. Default: Normal.'
+                    "Priorities" in docs/reference/policy.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -174,7 +174,7 @@ spec:
                           agents:
                             description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
                               matching agents share the limit unless `per` has `agent`. If absent, all calls match.
-                              Example: "Agents" in docs/policy-reference.md.'
+                              Example: "Agents" in docs/reference/policy.md.'
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -236,7 +236,7 @@ spec:
                               maxLength: 128
                           when:
                             description: 'CEL expression over `call`, for conditions that globs cannot express: see "Expressions" in
-                              docs/policy-reference.md. If it cannot be evaluated for a call, the call is counted.'
+                              docs/reference/policy.md. If it cannot be evaluated for a call, the call is counted.'
                             type: string
                             pattern: \S
                             minLength: 1
@@ -279,7 +279,7 @@ spec:
                       argument:
                         description: 'The tool argument whose values are summed; dots select nested fields. Only with unit ArgumentSum, which
                           requires this field and `match.tools`. A call is denied if the argument is missing, negative
-                          or not a number. Example: "Sessions" in docs/policy-reference.md.'
+                          or not a number. Example: "Sessions" in docs/reference/policy.md.'
                         type: string
                         pattern: ^[^.\s]+([.][^.\s]+)*$
                         minLength: 1
@@ -377,7 +377,7 @@ spec:
                             maxLength: 28
                           pace:
                             description: 'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
-                              Example: "Budgets that last" in docs/policy-reference.md.'
+                              Example: "Budgets that last" in docs/reference/policy.md.'
                             type: object
                             required:
                               - headStartPercent
@@ -415,7 +415,7 @@ spec:
                       cheaperModels:
                         description: 'Switches calls to a cheaper model once a percentage of the budget is spent; only with a `budget` in USD.
                           If several entries apply, the one with the highest `fromSpentPercent` is used. Example:
-                          "Budgets that last" in docs/policy-reference.md.'
+                          "Budgets that last" in docs/reference/policy.md.'
                         type: array
                         minItems: 1
                         maxItems: 8
@@ -454,7 +454,7 @@ spec:
                           action:
                             description: 'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it at once. Ask, only for a
                               `budget`, holds the call until a person allows more: see "Approvals" in
-                              docs/policy-reference.md. Default: Hold.'
+                              docs/reference/policy.md. Default: Hold.'
                             type: string
                             enum:
                               - Hold
@@ -500,7 +500,7 @@ spec:
                     maxLength: 128
                 restrictedCalls:
                   description: 'Tools that are denied under a condition, such as one on their arguments. One rule that matches is enough.
-                    Example: "Tools" in docs/policy-reference.md.'
+                    Example: "Tools" in docs/reference/policy.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -522,7 +522,7 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied if it is
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call is denied if it is
                           true or cannot be evaluated, for example because it reads missing or unreadable arguments.'
                         type: string
                         pattern: \S
@@ -530,7 +530,7 @@ spec:
                         maxLength: 1024
                 requireApproval:
                   description: 'Tool calls that wait until a person approves them, one by one. One rule that matches is enough. Restricted
-                    tools and calls stay denied. Example: "Approvals" in docs/policy-reference.md.'
+                    tools and calls stay denied. Example: "Approvals" in docs/reference/policy.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -551,7 +551,7 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call needs approval if it
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call needs approval if it
                           is true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
@@ -559,7 +559,7 @@ spec:
                         maxLength: 1024
                 restrictedActions:
                   description: 'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands
-                    that perform it. See "Actions" in docs/policy-reference.md. This is not a sandbox: a script can
+                    that perform it. See "Actions" in docs/reference/policy.md. This is not a sandbox: a script can
                     perform the same action undetected.'
                   type: array
                   minItems: 1
@@ -609,7 +609,7 @@ spec:
                 stops:
                   description: 'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the
                     sidecar. One entry that matches is enough. Remove the entry to resume, and write `[]` if none is
-                    left. Entries are invalid in mode Shadow. Example: "Stops" in docs/policy-reference.md.'
+                    left. Entries are invalid in mode Shadow. Example: "Stops" in docs/reference/policy.md.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -661,7 +661,7 @@ spec:
                         maxLength: 120
                 adaptive:
                   description: 'Shrinks the limits of an upstream that is slow or failing, and grows them back when it recovers: see
-                    "Adaptive limits" in docs/policy-reference.md.'
+                    "Adaptive limits" in docs/reference/policy.md.'
                   type: object
                   required:
                     - targets
@@ -767,7 +767,7 @@ spec:
                         minLength: 1
                         maxLength: 28
                 sessions:
-                  description: 'Bounds on each session of the selected agents: see "Sessions" in docs/policy-reference.md.'
+                  description: 'Bounds on each session of the selected agents: see "Sessions" in docs/reference/policy.md.'
                   type: object
                   properties:
                     maxSubagentDepth:
@@ -784,7 +784,7 @@ spec:
                       minLength: 1
                       maxLength: 28
                 anomaly:
-                  description: 'What to do about agents that run away: see "Runaways" in docs/policy-reference.md.'
+                  description: 'What to do about agents that run away: see "Runaways" in docs/reference/policy.md.'
                   type: object
                   properties:
                     action:

@@ -1,4 +1,4 @@
-// Every metric of a control replica in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
+// Every metric of a control replica in one table. `make generate` writes docs/reference/metrics.md from it.
 
 import { NOTICE_METRICS } from '../common/notices/notice-metrics.ts';
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../runtime/instruments.ts';

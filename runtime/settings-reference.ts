@@ -1,4 +1,4 @@
-// Renders a settings table as the options of `--help` and as the reference page.
+// Renders a settings table as the options of `--help`.
 
 import { boolean } from './setting-parsers.ts';
 import type { SettingRow, SettingsTable } from './settings.ts';
@@ -28,41 +28,4 @@ function facts(row: SettingRow<unknown>): string {
 function shownDefault(row: SettingRow<unknown>): string | undefined {
   const isOff = row.parser.form === BOOLEAN_FORM && row.default === 'false';
   return row.default === undefined || row.parser.secret || isOff ? undefined : `default ${row.default}`;
-}
-
-/** The reference as a Markdown table, one row per setting, followed by how each form is written. */
-export function renderSettingsReference(table: SettingsTable): string {
-  const rows = Object.entries(table).map(([name, row]) => {
-    const written = row.parser.secret || row.default === undefined ? '-' : code(row.default);
-    const form = code(row.parser.form) + (row.parser.secret ? ' (secret)' : '');
-    return `| ${code(name)} | ${code(row.flag)} | ${code(row.env)} | ${form} | ${written} | ${cell(row.doc)} |`;
-  });
-  return [
-    '| setting | flag | variable | form | default | what it does |',
-    '|---|---|---|---|---|---|',
-    ...rows,
-    '',
-    ...hintLines(table),
-    '',
-  ].join('\n');
-}
-
-/** One line per form, or one per setting if the settings of a form have different hints. */
-function hintLines(table: SettingsTable): string[] {
-  const rows = Object.entries(table);
-  const lines = rows.map(([name, { parser }]) => {
-    const isAlike = rows.every(
-      ([, other]) => other.parser.form !== parser.form || other.parser.hint === parser.hint,
-    );
-    return `- ${code(parser.form)}${isAlike ? '' : ` of ${code(name)}`}: ${parser.hint}`;
-  });
-  return [...new Set(lines)].sort();
-}
-
-function code(text: string | undefined): string {
-  return text === undefined ? '-' : `\`${cell(text)}\``;
-}
-
-function cell(text: string): string {
-  return text.replaceAll('|', '\\|');
 }

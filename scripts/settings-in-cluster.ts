@@ -1,6 +1,7 @@
-// How each setting of a sidecar is given in a cluster, or why it is not. docs/injection.md shows it, and a test tries each row.
+// How each setting of a sidecar is given in a cluster, or why it is not. docs/reference/pods.md shows it, and a test
+// tries each row.
 
-import { POD_KEYS } from '../operator/inject/pod-keys.ts';
+import type { POD_KEYS } from '../operator/inject/pod-keys.ts';
 import type { SidecarSettings } from '../sidecar/settings/settings.ts';
 
 export type WayInCluster =
@@ -39,7 +40,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   containers: { injected: 'from the base URLs and proxies of the containers' },
   providerKeys: { annotation: 'providerKeys' },
   podCas: { annotation: 'upstreamCa' },
-  state: { none: '`podState` takes its place' },
+  state: { none: '`FLYBALL_POD_STATE` takes its place' },
   podState: { injected: 'an `emptyDir`' },
   podCapture: { annotation: 'capture' },
   taskWebhooks: { annotation: 'taskWebhooks' },
@@ -71,12 +72,5 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   requestTimeout: { annotation: 'requestTimeout' },
   headersTimeout: { annotation: 'headersTimeout' },
   grace: { annotation: 'grace' },
-  upstreamCa: { none: '`podCas` takes its place: [private CAs](#private-cas)' },
+  upstreamCa: { none: '`FLYBALL_POD_CAS` takes its place' },
 };
-
-/** In Markdown. */
-export function describeWay(way: WayInCluster): string {
-  if ('annotation' in way) return `the annotation \`${POD_KEYS[way.annotation].key}\``;
-  if ('value' in way) return `the value \`${way.value}\` of the chart`;
-  return 'injected' in way ? `set by injection: ${way.injected}` : `not there: ${way.none}`;
-}

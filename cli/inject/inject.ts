@@ -1,6 +1,7 @@
 // `flyball inject -f FILE`: adds the sidecar to workloads before they are applied, using the code of the webhook.
 
 import { readFile } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { type InjectionPlace, injectSidecar } from '../../operator/inject/injection.ts';
 import {
@@ -147,11 +148,10 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
   }
 }
 
-/** Replaces the Markdown links of a text from docs/injection.md with the paths of their pages. */
+/** Replaces the Markdown links of a text for docs/reference/pods.md with the paths of their pages. */
 function withoutLinks(text: string): string {
   return text.replaceAll(
     /\[(.+?)\]\((.+?)\)/g,
-    (_, words: string, target: string) =>
-      `${words} (docs/${target.startsWith('#') ? 'injection.md' : ''}${target})`,
+    (_, words: string, target: string) => `${words} (${posix.join('docs/reference', target)})`,
   );
 }

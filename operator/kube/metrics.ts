@@ -1,5 +1,5 @@
-// The metrics that an operator has in addition to those of a replica. scripts/generate-metrics-docs.ts generates
-// docs/operator-metrics.md from this table. The webhook metrics use the names that common operator dashboards expect.
+// The metrics that an operator has in addition to those of a replica. `make generate` writes docs/reference/metrics.md
+// from this table. The webhook metrics use the names that common operator dashboards expect.
 
 import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
 

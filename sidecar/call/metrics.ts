@@ -1,4 +1,4 @@
-// Every metric of the sidecar in one table. docs/metrics.md is made from it (scripts/generate-metrics-docs.ts).
+// Every metric of the sidecar in one table. `make generate` writes docs/reference/metrics.md from it.
 // In labels, a policy is `namespace/name` and a cluster policy is `/name`. A model name has no platform, owner or date.
 
 import { NOTICE_METRICS } from '../../common/notices/notice-metrics.ts';
@@ -293,7 +293,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { upstream: 'open', certainty: ['sure', 'hint'] },
-    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](past-sidecar.md) in the last ten minutes. `hint`: other sites may share the address',
+    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](../kubernetes/security.md) in the last ten minutes. `hint`: other sites may share the address',
   },
   podSocketsVisible: {
     name: 'flyball_pod_sockets_visible',

@@ -12,7 +12,7 @@
 //    request and token limits work.
 // 3. Add prices: list the provider in `LISTS` in scripts/renew-prices.py, run `make prices`, and set `sellerAt`.
 //    Under a USD limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
-// 4. Add its error format to `renderDialects` and `renderExamples` in signals-reference.ts, for docs/signals.md.
+// 4. Add its error format to `renderDialects` in scripts/reference/errors.ts, for docs/reference/errors.md.
 // 5. Add its name where providers are listed by hand, and then run `make generate`:
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
 //    - `PROVIDER_NAMES` in core/policy/rules/text-rules.ts, which reports a name in the wrong case

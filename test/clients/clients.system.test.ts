@@ -1,14 +1,10 @@
 // A small part of `make clients`, with packages that the project has anyway. As there, they run with loopback alone.
 
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { clientOfCall, clientOfWord } from '../../common/agent-env/clients.ts';
-import { renderClientSections } from '../../scripts/client-table.ts';
-
-const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 
 const SAMPLE = fileURLToPath(new URL('sample/main.ts', import.meta.url));
 
@@ -41,13 +37,5 @@ describe('the table of clients', () => {
     ['@someone/else', undefined],
   ])('knows who is started by %s', (word, name) => {
     expect(clientOfWord(word)?.name).toBe(name);
-  });
-
-  it('stands in docs/signals.md, with what was seen: node scripts/generate-signal-docs.ts writes it', () => {
-    const page = read('../../docs/signals.md');
-    const [limits, tools, captured] = ['.', 'tools', 'capture'].map((at) =>
-      JSON.parse(read(`${at}/results.json`)),
-    );
-    expect(renderClientSections(page, limits, tools, captured)).toBe(page);
   });
 });

@@ -9,7 +9,7 @@ import type {
   ClientSituation,
   SeenClient,
   ToolSituation,
-} from '../../scripts/client-table.ts';
+} from '../../scripts/reference/clients.ts';
 import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { followGuide } from './capture/guide.ts';

@@ -1,7 +1,7 @@
 // One client under `flyball run`, in one situation, in front of the mock provider: what a user would see.
 
 import { fileURLToPath } from 'node:url';
-import type { ClientSituation } from '../../scripts/client-table.ts';
+import type { ClientSituation } from '../../scripts/reference/clients.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { type ClientRun, createHome, PATIENCE_MS, runClient, type Surroundings } from './run-client.ts';
 

@@ -1,4 +1,4 @@
-// docs/decision-log.md describes exactly what the sidecar writes.
+// docs/reference/decision-log.md describes exactly what the sidecar writes.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -13,7 +13,7 @@ import {
 } from '../../sidecar/observe/records/log-line.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/observe/records/log-samples.ts';
 
-const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/reference/decision-log.md', import.meta.url), 'utf8');
 const ID = '01MASJDKQXPNC96JYJ00000000';
 
 // `Required` makes the compiler demand a value for each new optional input, so these lines have every field.

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { boolean, bytes, duration, oneOf, port, secret, string } from '../../runtime/setting-parsers.ts';
 import { readSettings, type SettingsSource, type SettingsTable } from '../../runtime/settings.ts';
-import { describeFlags, renderSettingsReference } from '../../runtime/settings-reference.ts';
+import { describeFlags } from '../../runtime/settings-reference.ts';
+import { renderSettings } from '../../scripts/reference/settings.ts';
 
 const TABLE = {
   port: { flag: '--port', env: 'FLYBALL_PORT', parser: port(), default: '15580', doc: 'Port for calls.' },
@@ -137,20 +138,18 @@ describe('what a person reads of settings', () => {
       parser: { ...boolean(), form: 'X', hint },
       doc: '',
     });
-    const page = renderSettingsReference({ a: row('--a', 'this'), b: row('--b', 'that') });
-    expect(page).toContain('- `X` of `a`: this\n- `X` of `b`: that');
+    const page = renderSettings({ a: row('--a', 'this'), b: row('--b', 'that') });
+    expect(page).toContain('- `X` of `--a`: this\n- `X` of `--b`: that');
   });
 
   it('is a reference with every row, without the default of a secret', () => {
-    const page = renderSettingsReference(TABLE);
-    expect(page).toContain('| `port` | `--port` | `FLYBALL_PORT` | `PORT` | `15580` | Port for calls. |');
-    expect(page).toContain(
-      '| `bodyMax` | - | `FLYBALL_BODY_MAX` | `BYTES` | `32MiB` | Largest body \\| cap. |',
-    );
-    expect(page).toContain('| `token` | - | `FLYBALL_TOKEN` | `TEXT` (secret) | - | Token of the gateway. |');
+    const page = renderSettings(TABLE);
+    expect(page).toContain('| `--port` | `FLYBALL_PORT` | `PORT` | `15580` | Port for calls. |');
+    expect(page).toContain('| - | `FLYBALL_BODY_MAX` | `BYTES` | `32MiB` | Largest body \\| cap. |');
+    expect(page).toContain('| - | `FLYBALL_TOKEN` | `TEXT` (secret) | - | Token of the gateway. |');
     expect(page).toContain('- `DURATION`: a number with its unit (ms, s, m, h)');
     for (const row of page.split('\n').filter((line) => line.startsWith('|'))) {
-      expect(row.match(/(?<!\\)\|/g)).toHaveLength(7);
+      expect(row.match(/(?<!\\)\|/g)).toHaveLength(6);
     }
   });
 });

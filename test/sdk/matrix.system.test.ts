@@ -3,7 +3,7 @@
 // docs/signals.md shows.
 
 import { describe, expect, it, vi } from 'vitest';
-import type { SdkResult, SdkResults } from '../../scripts/sdk-matrix.ts';
+import type { SdkResult, SdkResults } from '../../scripts/reference/sdks.ts';
 import { expectGolden } from '../golden-file.ts';
 import { useDrivers } from './driver.ts';
 import type { SdkCall } from './drivers/contract.ts';

@@ -221,7 +221,7 @@ function listTypeOf(place: string, { uniqueItems }: SchemaNode): Schema {
 
 /** A field's description and default as plain text, with links spelled out. */
 function explain(node: SchemaNode): string | undefined {
-  const about = node.description?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/policy-reference.md');
+  const about = node.description?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/reference/policy.md');
   const preset = node['x-default'] ?? (node.type === 'object' ? undefined : shown(node.default));
   return preset === undefined ? about : `${about} Default: ${preset}.`;
 }

@@ -1,4 +1,4 @@
-// Types into real shells, which load the script as the help and docs/terminal.md say.
+// Types into real shells, which load the script as the help and docs/reference/command-line.md say.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -63,7 +63,9 @@ describe.each(SHELLS)('the completion for %s', (shell, flags, setup, load) => {
       words?.replace(/=$/, ''),
     );
     expect(completed).toEqual(CASES.map(([, words]) => words));
-    expect(readFileSync(new URL('../../../docs/terminal.md', import.meta.url), 'utf8')).toContain(load);
+    expect(
+      readFileSync(new URL('../../../docs/reference/command-line.md', import.meta.url), 'utf8'),
+    ).toContain(load);
   });
 });
 

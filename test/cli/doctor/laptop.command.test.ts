@@ -82,7 +82,9 @@ it.each<[string, number, Setup]>([
   const end = await laptop(files).examine(flags, env);
   expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
   expect(end.out).not.toContain('SECRET');
-  expect(readFileSync(new URL('../../../docs/doctor.md', import.meta.url), 'utf8')).toContain(`\`${check}\``);
+  expect(readFileSync(new URL('../../../docs/reference/command-line.md', import.meta.url), 'utf8')).toContain(
+    `\`${check}\``,
+  );
 });
 
 it('reads the directory that it is run in', async () => {

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
-import type { CaptureSituation } from '../../../scripts/client-table.ts';
+import type { CaptureSituation } from '../../../scripts/reference/clients.ts';
 import { startInternet } from '../../cli/capture/internet.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import type { CapturedPackage } from '../packages.ts';

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { type Conversation, type Entry, type Script, say } from '../../../examples/provider/script/script.ts';
-import type { ToolSituation } from '../../../scripts/client-table.ts';
+import type { ToolSituation } from '../../../scripts/reference/clients.ts';
 import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
 import type { ToolPackage } from '../packages.ts';
 import { type ClientRun, createHome, runClient } from '../run-client.ts';

@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { observeProcess } from '../../../runtime/instruments.ts';
 import type { MetricDefinition } from '../../../runtime/metric-definition.ts';
-import { renderMetricsReference } from '../../../runtime/metrics-reference.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
 import { createMetrics, METRICS, toStatusClass } from '../../../sidecar/call/metrics.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
@@ -33,14 +31,6 @@ describe('the table of metrics', () => {
       expect(new Set(definition.buckets).size).toBe(definition.buckets.length);
       expect(definition.buckets.length).toBeLessThanOrEqual(12);
     }
-  });
-
-  it('is what docs/metrics.md says (node scripts/generate-metrics-docs.ts writes it)', () => {
-    const page = readFileSync(new URL('../../../docs/metrics.md', import.meta.url), 'utf8');
-    expect(page).toBe(
-      renderMetricsReference('Metrics of the sidecar', 'sidecar/call/metrics.ts', DEFINITIONS),
-    );
-    for (const { name } of DEFINITIONS) expect(page).toContain(`| \`${name}\` |`);
   });
 });
 

@@ -1,7 +1,8 @@
-// The tables of docs/signals.md about clients: what differs from the default, and what real packages were seen to do.
+// The tables of docs/reference/errors.md about clients: what differs from the default, and what real packages did.
 
-import { CLIENTS, type Client } from '../common/agent-env/clients.ts';
-import { renderTable, replaceSection } from '../sidecar/protocol/signals-reference.ts';
+import { readFileSync } from 'node:fs';
+import { CLIENTS, type Client } from '../../common/agent-env/clients.ts';
+import { code, type Sections, table } from './markdown.ts';
 
 /** The situations that a client is tested in, by column name. */
 const CLIENT_SITUATIONS = {
@@ -45,28 +46,15 @@ export type SeenClient = {
   readonly cells: Readonly<Record<string, string | undefined>>;
 };
 
-/**
- * The page with its sections `clients`, `seen-clients`, `seen-tools` and `seen-captured` written again.
- *
- * @throws Error when the page lacks one
- */
-export function renderClientSections(
-  page: string,
-  limits: readonly SeenClient[],
-  tools: readonly SeenClient[],
-  captured: readonly SeenClient[],
-): string {
-  const sections = {
-    clients: renderClients(),
-    'seen-clients': renderSeen(CLIENT_SITUATIONS, limits),
-    'seen-tools': renderSeen(TOOL_SITUATIONS, tools),
-    'seen-captured': renderSeen(CAPTURE_SITUATIONS, captured),
-  };
-  return Object.entries(sections).reduce((text, [name, table]) => replaceSection(text, name, table), page);
-}
+export const CLIENT_SECTIONS: Sections = {
+  clients: renderClients(),
+  'seen-clients': renderSeen(CLIENT_SITUATIONS, 'clients'),
+  'seen-tools': renderSeen(TOOL_SITUATIONS, 'clients/tools'),
+  'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'clients/capture'),
+};
 
 function renderClients(): string {
-  return renderTable(
+  return table(
     ['client', '`User-Agent`', 'held for', 'denied in another form', 'finds the address'],
     CLIENTS.map((client) => [
       client.name,
@@ -80,7 +68,7 @@ function renderClients(): string {
 
 function userAgentOf({ userAgent }: Client): string {
   if (userAgent === undefined) return '-';
-  return `\`${userAgent.source.replaceAll('\\/', '/').replaceAll('|', '\\|')}\``;
+  return code(userAgent.source.replaceAll('\\/', '/'));
 }
 
 function holdOf({ holdMs, isHeldFirst }: Client): string {
@@ -100,12 +88,15 @@ function denialsOf({ denials = {} }: Client): string {
   return forms.length === 0 ? '-' : forms.join('; ');
 }
 
-function renderSeen(columns: Readonly<Record<string, string>>, seen: readonly SeenClient[]): string {
-  return renderTable(
-    ['client', ...Object.values(columns)],
-    seen.map(({ name, version, cells }) => [
-      `${name} ${version}`,
-      ...Object.keys(columns).map((situation) => cells[situation] ?? 'not run'),
-    ]),
-  );
+/** The results that `make clients` wrote into a folder of test/. Clients that behaved alike share a row. */
+function renderSeen(columns: Readonly<Record<string, string>>, folder: string): string {
+  const file = new URL(`../../test/${folder}/results.json`, import.meta.url);
+  const seen: readonly SeenClient[] = JSON.parse(readFileSync(file, 'utf8'));
+  const cellsOf = ({ cells }: SeenClient): string[] =>
+    Object.keys(columns).map((situation) => cells[situation] ?? 'not run');
+  const rows = [...Map.groupBy(seen, (client) => cellsOf(client).join('\n'))].map(([cells, clients]) => [
+    clients.map(({ name, version }) => `${name} ${version}`).join('; '),
+    ...cells.split('\n'),
+  ]);
+  return table(['clients', ...Object.values(columns)], rows);
 }

@@ -1,5 +1,4 @@
-// Renders the generated sections of docs/signals.md. Statuses, headers and bodies come from real denial responses, so
-// the page always matches the code.
+// The tables of docs/reference/errors.md about denials. Statuses, headers and bodies come from real denial responses.
 
 import {
   DENY_CLASSES,
@@ -11,23 +10,28 @@ import {
 } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/denial/deny-class.ts';
 import { toMessage } from '../../core/denial/message.ts';
-import * as anthropic from './anthropic/denial-response.ts';
-import * as bedrock from './bedrock/denial-response.ts';
-import * as gemini from './gemini/denial-response.ts';
-import * as http from './http/denial-response.ts';
-import * as openai from './openai/denial-response.ts';
-import type { DenialContext, HttpResponse } from './protocol.ts';
+import * as anthropic from '../../sidecar/protocol/anthropic/denial-response.ts';
+import * as bedrock from '../../sidecar/protocol/bedrock/denial-response.ts';
+import * as gemini from '../../sidecar/protocol/gemini/denial-response.ts';
+import * as http from '../../sidecar/protocol/http/denial-response.ts';
+import * as openai from '../../sidecar/protocol/openai/denial-response.ts';
+import type { DenialContext, HttpResponse } from '../../sidecar/protocol/protocol.ts';
+import { code, type Sections, table, unique } from './markdown.ts';
 
-const WHEN: Readonly<Record<DenyClass, string>> = {
-  THROTTLED: 'the wait is at most 59 s',
-  DEFERRED: 'the wait is longer than 59 s',
-  EXHAUSTED: 'the limit is used up, and has no reset time',
-  TOO_LARGE: 'the call is too large ever to fit the limit',
-  FORBIDDEN: 'the call is never allowed, whatever the usage',
-  INVALID: 'the request is invalid, or cannot be governed',
-  UNAUTHENTICATED: 'a required identity is missing or contradictory',
-  UPSTREAM_FAILED: 'the upstream was unavailable, or failed before its first byte',
-  UNAVAILABLE: 'no call can be allowed at the moment',
+/** When a call gets each class, and whether the caller should send it again. */
+const ADVICE: Readonly<Record<DenyClass, readonly [when: string, retry: string]>> = {
+  THROTTLED: ['the wait is at most 59 s', 'Yes, after `Retry-After`. Most SDKs do that by themselves.'],
+  DEFERRED: ['the wait is longer than 59 s', 'Only after `Retry-After`. Do other work, or stop.'],
+  EXHAUSTED: ['the limit is used up, and has no reset time', 'No. A person must raise or reset the limit.'],
+  TOO_LARGE: ['the call is too large ever to fit the limit', 'Only with a smaller call.'],
+  FORBIDDEN: ['the call is never allowed, whatever the usage', 'No.'],
+  INVALID: ['the request is invalid, or cannot be governed', 'Only with a corrected request.'],
+  UNAUTHENTICATED: ['a required identity is missing or contradictory', 'Only with a corrected identity.'],
+  UPSTREAM_FAILED: [
+    'the upstream was unavailable, or failed before its first byte',
+    'Yes, with a backoff of your own. The call may have run, unless `executed` is `false`.',
+  ],
+  UNAVAILABLE: ['no call can be allowed at the moment', 'Yes, after `Retry-After`.'],
 };
 
 const CONTEXT: DenialContext = {
@@ -57,51 +61,16 @@ const DOLLARS: Violation = {
   requested: 451_500,
 };
 
-/**
- * Returns the page with its generated sections rendered again. A section is between `<!-- generated:NAME -->` and `<!--
- * /generated:NAME -->`. Sections with other names are unchanged.
- *
- * @throws Error when the page lacks one of the sections
- */
-export function renderSignalsPage(page: string): string {
-  const sections = {
-    classes: renderClasses(),
-    dialects: renderDialects(),
-    reasons: renderReasons(),
-    examples: renderExamples(),
-  };
-  return Object.entries(sections).reduce((text, [name, body]) => replaceSection(text, name, body), page);
-}
-
-/**
- * Returns the page with the text between the markers of one section replaced.
- *
- * @throws Error when the page lacks the section
- */
-export function replaceSection(page: string, name: string, body: string): string {
-  const start = `<!-- generated:${name} -->\n`;
-  const end = `<!-- /generated:${name} -->`;
-  const from = page.indexOf(start);
-  const to = page.indexOf(end);
-  if (from < 0 || to < from) throw new Error(`docs/signals.md has no section ${start.trim()} … ${end}`);
-  return `${page.slice(0, from + start.length)}\n${body}\n${page.slice(to)}`;
-}
-
 function renderClasses(): string {
-  return renderTable(
-    ['class', 'when', 'HTTP', 'Retry-After', 'x-should-retry', 'action', 'gRPC'],
-    DENY_CLASSES.map((denyClass) => {
-      const { grpcCode, shouldRetry, action } = DENY_CLASS_RULES[denyClass];
-      return [
-        denyClass,
-        WHEN[denyClass],
-        statuses(denyClass, http.toDenialResponse),
-        waitWords(denyClass),
-        shouldRetry,
-        `\`${action}\``,
-        grpcCode,
-      ];
-    }),
+  return table(
+    ['class', 'when', 'retry?', 'HTTP', 'Retry-After', 'action'],
+    DENY_CLASSES.map((denyClass) => [
+      denyClass,
+      ...ADVICE[denyClass],
+      statuses(denyClass, http.toDenialResponse),
+      waitWords(denyClass),
+      code(DENY_CLASS_RULES[denyClass].action),
+    ]),
   );
 }
 
@@ -117,11 +86,11 @@ function statuses(denyClass: DenyClass, toDenialResponse: typeof http.toDenialRe
   const all = REASONS.filter((reason) => mayCarry(denyClass, reason)).map(
     (reason) => toDenialResponse({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,
   );
-  return [...new Set(all)].join(' / ');
+  return unique(all).join(' / ');
 }
 
 function renderDialects(): string {
-  return renderTable(
+  return table(
     [
       'class',
       'OpenAI: status, `type`, `code`',
@@ -129,6 +98,8 @@ function renderDialects(): string {
       'Gemini: status, `status`',
       'Bedrock: status, exception',
       'plain HTTP: status, `type`',
+      'gRPC',
+      '`x-should-retry`',
     ],
     DENY_CLASSES.map((denyClass) => {
       const denial = EXAMPLES[denyClass];
@@ -144,6 +115,8 @@ function renderDialects(): string {
         `${statuses(denyClass, gemini.toDenialResponse)} \`${inGemini?.status}\``,
         `${statuses(denyClass, bedrock.toDenialResponse)} \`${inBedrock?.type}\``,
         `${statuses(denyClass, http.toDenialResponse)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
+        code(DENY_CLASS_RULES[denyClass].grpcCode),
+        DENY_CLASS_RULES[denyClass].shouldRetry,
       ];
     }),
   );
@@ -159,10 +132,10 @@ function bodyOf(answer: HttpResponse): Body {
 }
 
 function renderReasons(): string {
-  return renderTable(
+  return table(
     ['reason', 'classes', 'meaning', 'executed'],
     REASONS.map((reason) => [
-      `\`${reason}\``,
+      code(reason),
       REASON_RULES[reason].classes.join(', '),
       REASON_RULES[reason].meaning,
       executedOf(reason) === false ? 'no' : 'not known',
@@ -170,27 +143,20 @@ function renderReasons(): string {
   );
 }
 
-function renderExamples(): string {
-  const texts = DENY_CLASSES.map((denyClass) => [denyClass, toMessage(EXAMPLES[denyClass])]);
-  return [
-    `The text of each class:\n\n${renderTable(['class', 'text'], texts)}`,
-    `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for an AWS SDK:\n\n${renderAnswer(bedrock.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for any other client:\n\n${renderAnswer(http.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
-  ].join('\n');
+function renderTexts(): string {
+  return table(
+    ['class', 'text'],
+    DENY_CLASSES.map((denyClass) => [denyClass, toMessage(EXAMPLES[denyClass])]),
+  );
 }
 
 function renderAnswer({ status, headers, body }: HttpResponse): string {
   const head = [`HTTP/1.1 ${status}`, ...headers.map(([name, value]) => `${name}: ${value}`)];
-  return ['```http', ...head, '', JSON.stringify(JSON.parse(body), null, 2), '```', ''].join('\n');
-}
-
-/** A table in Markdown. */
-export function renderTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |\n`);
-  return lines.join('');
+  // Each innermost object takes one line.
+  const json = JSON.stringify(JSON.parse(body), null, 2).replace(/\{[^{}]*\}/g, (object) =>
+    object.replace(/\n */g, ' '),
+  );
+  return ['```http', ...head, '', json, '```'].join('\n');
 }
 
 /** A typical denial of each class. */
@@ -218,3 +184,11 @@ function example(
 ): Denial {
   return { class: denyClass, reason, waitMs, violations, detail: '' };
 }
+
+export const ERROR_SECTIONS: Sections = {
+  classes: renderClasses(),
+  reasons: renderReasons(),
+  dialects: renderDialects(),
+  texts: renderTexts(),
+  example: renderAnswer(openai.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT)),
+};

@@ -1,10 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { POLICY_KINDS } from '../../../../core/policy/description.ts';
-import { renderJsonSchema, type SchemaNode, schemaOf } from '../../../../core/policy/json-schema.ts';
-import { renderReference } from '../../../../core/policy/reference/reference.ts';
-
-const readDoc = (name: string) => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), 'utf8');
+import { POLICY_KINDS } from '../../../core/policy/description.ts';
+import { type SchemaNode, schemaOf } from '../../../core/policy/json-schema.ts';
+import { POLICY_SECTIONS } from '../../../scripts/reference/policy.ts';
 
 /** Every node of a schema, with its path. */
 function nodesOf(path: string, node: SchemaNode): { path: string; node: SchemaNode }[] {
@@ -17,30 +14,21 @@ function nodesOf(path: string, node: SchemaNode): { path: string; node: SchemaNo
 
 const nodes = POLICY_KINDS.flatMap((kind) => nodesOf(kind, schemaOf(kind)));
 
-describe('the generated pages', () => {
-  it.each([
-    ['policy-reference.md', renderReference],
-    ['ratelimitpolicy.schema.json', renderJsonSchema],
-  ])('%s is what the generator makes: run `node scripts/generate-policy-docs.ts`', (name, render) => {
-    expect(readDoc(name)).toBe(render());
-  });
-
-  it('list every field and every default', () => {
-    const reference = renderReference();
-    const fields = nodes.filter(
-      ({ path, node }) => !path.endsWith(']') && path.includes('.') && node.readOnly !== true,
-    );
-    for (const { path } of fields)
-      expect(reference).toContain(`| \`${path.slice(path.indexOf('.') + 1)}\` |`);
-    expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | `2s`; ');
-  });
-});
-
 describe('the description', () => {
   it('has a sentence for every field', () => {
     const fields = nodes.filter(({ path }) => !path.endsWith(']') && path.includes('.'));
     expect(fields.length).toBeGreaterThan(100);
     for (const { path, node } of fields) expect(`${path}: ${node.description}`).toMatch(/: [A-Z[].*\.$/);
+  });
+
+  it('is in the reference, with every field and its default', () => {
+    const reference = Object.values(POLICY_SECTIONS).join('\n');
+    const fields = nodes.filter(
+      ({ path, node }) => !path.endsWith(']') && path.includes('.') && node.readOnly !== true,
+    );
+    for (const { path } of fields)
+      expect(reference).toContain(`| \`${path.slice(path.indexOf('.') + 1)}\` |`);
+    expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | duration | `2s`; ');
   });
 
   it('bounds every string and every list, lists at 32 items', () => {

@@ -1,49 +1,46 @@
-// Renders the generated part of docs/routes.md: what the sidecar does with each paid route of each provider.
+// The tables of docs/reference/routes.md: what the sidecar does with each paid route of each provider.
 
-import { PROVIDERS, type Provider } from '../sidecar/protocol/providers.ts';
-import { routeOf } from '../sidecar/protocol/route.ts';
-import { type SocketKind, socketKindOf } from '../sidecar/protocol/socket-kind.ts';
-import { UNMETERED_ROUTES, unmeteredRouteAt } from '../sidecar/protocol/unmetered-routes.ts';
-import { SDK_ROUTES } from './sdk-routes.ts';
-
-const BEGIN = '<!-- Generated from here on by `make generate`. -->';
+import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
+import { routeOf } from '../../sidecar/protocol/route.ts';
+import { type SocketKind, socketKindOf } from '../../sidecar/protocol/socket-kind.ts';
+import { UNMETERED_ROUTES, unmeteredRouteAt } from '../../sidecar/protocol/unmetered-routes.ts';
+import { SDK_ROUTES } from '../sdk-routes.ts';
+import { code, type Sections, table, unique } from './markdown.ts';
 
 const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
   responses: 'tokens of each `response.create`',
   realtime: 'tokens of text, audio and images of each response',
 };
 
-/** The page with its generated part renewed. Throws for a provider without routes, or a denial without a reason. */
-export function renderRoutesPage(page: string): string {
-  const reasons = UNMETERED_ROUTES.map(({ name, why }) => `| ${name} | ${why} |`);
-  const parts = [
-    BEGIN,
-    '## Why a route is denied',
-    ['| kind | the denial says |', '|---|---|', ...reasons].join('\n'),
-    ...PROVIDERS.flatMap(renderProvider),
-  ];
-  return `${page.slice(0, page.indexOf(BEGIN))}${parts.join('\n\n')}\n`;
-}
+export const ROUTE_SECTIONS: Sections = {
+  reasons: table(
+    ['kind', 'the denial says'],
+    UNMETERED_ROUTES.map(({ name, why }) => [name, why]),
+  ),
+  providers: PROVIDERS.flatMap(renderProvider).join('\n\n'),
+};
 
+/** Throws for a provider without routes, or a denial without a reason. */
 function renderProvider(provider: Provider): string[] {
   const known = SDK_ROUTES[provider.name];
   if (known === undefined) throw new Error(`add the routes of ${provider.name} to scripts/sdk-routes.ts`);
   const rows = [
-    ...unique(known.routes()).map((route) => [route, treatmentOf(provider, route)]),
-    ...unique(known.sockets?.() ?? []).map((path) => [
-      `WebSocket ${path}`,
-      socketTreatmentOf(provider, path),
-    ]),
+    ...unique(known.routes())
+      .sort()
+      .map((route) => [route, treatmentOf(provider, route)]),
+    ...unique(known.sockets?.() ?? [])
+      .sort()
+      .map((path) => [`WebSocket ${path}`, socketTreatmentOf(provider, path)]),
   ].filter(([, treatment]) => treatment !== undefined);
   const isDenied = ([, treatment]: (string | undefined)[]): number =>
     Number(!treatment?.startsWith('metered'));
   const lines = rows
     .toSorted((a, b) => isDenied(a) - isDenied(b))
-    .map(([route, what]) => `| \`${route}\` | ${what} |`);
+    .map(([route = '', what = '']) => [code(route), what]);
   return [
     `## ${provider.name}`,
     `From ${known.source}.`,
-    ['| route | under a limit on tokens or dollars |', '|---|---|', ...lines].join('\n'),
+    table(['route', 'under a limit on tokens or dollars'], lines),
   ];
 }
 
@@ -76,8 +73,4 @@ function denialAt(path: string): string {
   if (known === undefined)
     throw new Error(`meter ${path}, or add it to a free-posts.ts or to unmetered-routes.ts`);
   return `denied: [${known.name}](#why-a-route-is-denied)`;
-}
-
-function unique(routes: readonly string[]): string[] {
-  return [...new Set(routes)].sort();
 }

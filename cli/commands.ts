@@ -1,0 +1,48 @@
+// The commands of `flyball`.
+
+import type { Command } from './command/command.ts';
+
+/**
+ * The commands, in the order of the help. They are loaded lazily, so that a sidecar keeps no other command in memory.
+ */
+const COMMANDS = {
+  run: async () => (await import('./run/run.ts')).run,
+  serve: async () => (await import('./serve/serve.ts')).serve,
+  token: async () => (await import('./team/token.ts')).token,
+  mcp: async () => (await import('./mcp/command.ts')).mcp,
+  rename: async () => (await import('./naming/rename.ts')).rename,
+  control: async () => (await import('./control/control.ts')).control,
+  operator: async () => (await import('./control/operator.ts')).operator,
+  'etcd-member': async () => (await import('./control/etcd-member.ts')).etcdMember,
+  inject: async () => (await import('./inject/inject.ts')).inject,
+  init: async () => (await import('./init/command.ts')).init,
+  import: async () => (await import('./import/command.ts')).importLimits,
+  check: async () => (await import('./policy/check.ts')).check,
+  explain: async () => (await import('./explain/explain.ts')).explain,
+  doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
+  top: async () => (await import('./top/top.ts')).top,
+  // Several commands, which are loaded for any word that has no row of its own.
+  admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
+  forget: async () => (await import('./control/forget.ts')).forget,
+  usage: async () => (await import('./history/usage.ts')).usage,
+  budget: async () => (await import('./budgets/command.ts')).budget,
+  suggest: async () => (await import('./suggest/suggest.ts')).suggest,
+  simulate: async () => (await import('./simulate/command.ts')).simulate,
+  prices: async () => (await import('./prices/prices.ts')).prices,
+  backup: async () => (await import('./control/backup.ts')).backup,
+  audit: async () => (await import('./control/audit.ts')).audit,
+  completion: async (): Promise<Command> =>
+    (await import('./completion/command.ts')).createCompletion(() => loadCommands(undefined)),
+};
+
+/** Loads the command with this name, or all commands if there is no such command. */
+export async function loadCommands(word: string | undefined): Promise<readonly Command[]> {
+  const all = Object.entries(COMMANDS);
+  const load = async (rows: typeof all): Promise<readonly Command[]> => {
+    const commands = (await Promise.all(rows.map(([, loadRow]) => loadRow()))).flat();
+    return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
+  };
+  const row = all.find(([name]) => name === word) ?? ['admin', COMMANDS.admin];
+  const commands = await load([row]);
+  return commands.some(({ name }) => name === word) ? commands : load(all);
+}

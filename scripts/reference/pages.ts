@@ -1,0 +1,20 @@
+// The pages of docs/reference/ that have generated sections. Their other text is edited in the page.
+
+import { CLIENT_SECTIONS } from './clients.ts';
+import { COMMAND_LINE_SECTIONS } from './command-line.ts';
+import { ERROR_SECTIONS } from './errors.ts';
+import type { Sections } from './markdown.ts';
+import { METRIC_SECTIONS } from './metrics.ts';
+import { POD_SECTIONS } from './pods.ts';
+import { POLICY_SECTIONS } from './policy.ts';
+import { ROUTE_SECTIONS } from './routes.ts';
+import { SDK_SECTIONS } from './sdks.ts';
+
+export const PAGES: Readonly<Record<string, Sections>> = {
+  'command-line.md': COMMAND_LINE_SECTIONS,
+  'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS, ...SDK_SECTIONS },
+  'metrics.md': METRIC_SECTIONS,
+  'pods.md': POD_SECTIONS,
+  'policy.md': POLICY_SECTIONS,
+  'routes.md': ROUTE_SECTIONS,
+};

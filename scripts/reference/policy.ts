@@ -1,0 +1,110 @@
+// The generated sections of docs/reference/policy.md, from the tables that checks and decisions read.
+
+import { ACTION_SETS, ACTIONS } from '../../core/action/actions.ts';
+import { MAX_SHELL_LENGTH, SHELL_TOOLS } from '../../core/action/argument-actions.ts';
+import type { KeyPart } from '../../core/call/call.ts';
+import { POLICY_KINDS } from '../../core/policy/description.ts';
+import { type SchemaNode, schemaOf } from '../../core/policy/json-schema.ts';
+import { MAX_POLICY_PARTS } from '../../core/policy/rules/when-rules.ts';
+import { ATTRIBUTES } from '../../core/policy/when/attributes.ts';
+import { MAX_ELEMENTS, MAX_TEXT } from '../../core/policy/when/json.ts';
+import { MAX_SOURCE_LENGTH } from '../../core/policy/when/when.ts';
+import { code, type Sections, table } from './markdown.ts';
+
+type Row = { readonly path: string; readonly node: SchemaNode; readonly isRequired: boolean };
+
+/** The meaning of each value of `per`. */
+const KEY_PART_NOTES: Readonly<Record<KeyPart, string>> = {
+  tenant: 'the namespace of the agent',
+  agent: 'the name of the agent',
+  user:
+    'the user: verified by a token, or client-supplied; a verified and a client-supplied user never share a ' +
+    'key',
+  session: 'the conversation, client-supplied; each verified user has separate sessions',
+  tool: 'the tool, or `unknown` for calls of models',
+  model: 'the model, or `unknown` for other calls',
+  upstream: 'the upstream: `openai`, `anthropic`, or a name given with `--upstream`',
+  pod: 'the pod, or the run outside a cluster',
+};
+
+const CEL_TYPES = { string: 'text', 'dyn<string>': 'text', int: 'whole number', dyn: 'map' } as const;
+
+const FIELDS = rowsOf('', schemaOf('RateLimitPolicy'));
+
+export const POLICY_SECTIONS: Sections = {
+  fields: renderFields(FIELDS),
+  'cluster-fields': renderFields(clusterRows(FIELDS)),
+  actions: table(
+    ['action', 'tools, whatever their arguments', 'commands and arguments'],
+    ACTIONS.map((action) => {
+      const { tools, programs, more } = ACTION_SETS[action];
+      return [code(action), tools.map(code).join(', '), [...programs.map(code), more].join(', ')];
+    }),
+  ),
+  'shell-tools': `Commands are read from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
+${SHELL_TOOLS.map(code).join(', ')}; and of \`exec\`, its \`command\`.
+Patches are read from \`apply_patch\`. A call of these tools is denied if its arguments cannot be read. It is also
+denied if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
+  attributes: table(
+    ['attribute', 'type', 'meaning'],
+    Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),
+  ),
+  'large-values': `- In a list argument with more than ${MAX_ELEMENTS} elements, an expression can read only the size and single elements.
+- In a text with more than ${MAX_TEXT} characters, it can test only the size, the start, the end, and equality with
+  a short text.
+- Lists and maps from arguments cannot be compared with each other.
+
+An expression has at most ${MAX_SOURCE_LENGTH} characters. All expressions of a policy together may have ${MAX_POLICY_PARTS} parts.
+A part is a name, an operator or a function. Parts inside a macro count once for each element, and ${MAX_ELEMENTS} times
+for a list argument.`,
+  'key-parts': table(
+    ['part', 'value'],
+    Object.entries(KEY_PART_NOTES).map(([part, note]) => [code(part), note]),
+  ),
+};
+
+function renderFields(rows: readonly Row[]): string {
+  return table(['field', 'type', 'default', 'description'], rows.map(fieldCells));
+}
+
+function clusterRows(namespaced: readonly Row[]): Row[] {
+  const known = new Set(namespaced.map(({ path }) => path));
+  return rowsOf('', schemaOf('ClusterRateLimitPolicy')).filter(({ path }) => !known.has(path));
+}
+
+/** The fields below a node in the order of the description, each followed by its own fields. */
+function rowsOf(path: string, node: SchemaNode): Row[] {
+  if (node.items !== undefined) return rowsOf(`${path}[]`, node.items);
+  return Object.entries(node.properties ?? {}).flatMap(([name, field]) => {
+    if (field.readOnly === true) return [];
+    const fieldPath = path === '' ? name : `${path}.${name}`;
+    const isRequired = node.required?.includes(name) ?? false;
+    return [{ path: fieldPath, node: field, isRequired }, ...rowsOf(fieldPath, field)];
+  });
+}
+
+function fieldCells(row: Row): string[] {
+  const { path, node, isRequired } = row;
+  const preset = isRequired ? 'required' : defaultOf(row);
+  return [code(path), typeOf(path, node), preset, node.description ?? ''];
+}
+
+/** A default as a person writes it; '' if there is none, or if the nested fields have their own. */
+function defaultOf({ node }: Row): string {
+  if (node['x-default'] !== undefined) return node['x-default'];
+  if (node.default === undefined || node.properties !== undefined) return '';
+  return `\`${typeof node.default === 'string' ? node.default : JSON.stringify(node.default)}\``;
+}
+
+function typeOf(path: string, node: SchemaNode): string {
+  if (path === 'kind') return POLICY_KINDS.map(code).join(' or ');
+  if (node.const !== undefined) return code(node.const);
+  if (node.enum !== undefined) return node.enum.map(String).map(code).join(', ');
+  if (node.items !== undefined)
+    return `${node.minItems ?? 0} to ${node.maxItems} of: ${typeOf(path, node.items)}`;
+  if (node.title !== undefined) return node.title;
+  if (node.properties !== undefined) return 'map';
+  if (node.type === 'integer') return `whole number, ${node.minimum} to ${node.maximum}`;
+  if (node.type === 'object') return 'map of strings';
+  return node.type ?? '';
+}
