@@ -1,4 +1,5 @@
-// Follows docs/openclaw.md: runs each of its commands, and looks for the text that the page shows after it.
+// Follows docs/guides/agents-and-providers.md#openclaw: runs each of its commands, and looks for the text that the page
+// shows after it.
 
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,9 +11,17 @@ import { type Outcome, startWorld } from './trial.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 
+/** The walk-through, up to the next heading of its level. The page's other sections have commands too. */
+function readSection(): string {
+  const sections = read('../../../docs/guides/agents-and-providers.md').split(/^## /m);
+  const section = sections.find((text) => text.startsWith('OpenClaw\n'));
+  if (section === undefined) throw new Error('the guide has no section "OpenClaw"');
+  return section;
+}
+
 /** The installation needs a registry, so the page must name the version that is installed here. */
 export async function followGuide(path: string): Promise<Outcome> {
-  const [install, ...blocks] = read('../../../docs/openclaw.md').matchAll(/^```(sh|text)\n(.*?)\n```$/gms);
+  const [install, ...blocks] = readSection().matchAll(/^```(sh|text)\n(.*?)\n```$/gms);
   const { openclaw } = JSON.parse(read('../package.json')).dependencies;
   const failures = install?.[2]?.endsWith(` openclaw@${openclaw}`) ? [] : ['installs another version'];
   const { surroundings, close } = await startWorld([], `${dirname(FLYBALL)}:${path}`);
