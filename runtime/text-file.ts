@@ -1,5 +1,6 @@
 // Reads a text file as editors and shells save it: UTF-8 or UTF-16, with or without byte order marks, with any line
 // ends. Every file that a user gives to Flyball is decoded here.
+// No other encoding is guessed: a wrong guess would change a glob or a key without a message.
 
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

@@ -1,5 +1,6 @@
 // Inserts `flyball mcp` before each stdio server in the text of a client's configuration, and removes it again.
 // Unwrapping needs only the file itself, so the file may be edited in between.
+// No backup is kept: it would duplicate the keys in the file.
 
 import { basename } from 'node:path';
 import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';

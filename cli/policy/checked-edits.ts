@@ -1,4 +1,5 @@
-// Rejects an edit of policy files that brings in text which only earlier versions accepted (docs/adr/0065).
+// Rejects an edit of policy files that brings in text which only earlier versions accepted. Only what an edit adds
+// counts, so an old flaw in one file cannot block an urgent stop in another.
 
 import type { OutdatedText, PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 

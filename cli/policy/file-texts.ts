@@ -1,5 +1,5 @@
-// The texts of policy files. A file is read again only if its size or times say that it may have changed
-// (docs/adr/0066).
+// The texts of policy files. A file is read again only if its size or times say that it may have changed. It is polled,
+// because network folders send no file events.
 
 import { type Stats, stat } from 'node:fs';
 import { readFile } from 'node:fs/promises';

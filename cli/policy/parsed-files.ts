@@ -1,4 +1,4 @@
-// What policy files were parsed to. A file is parsed again only if it has changed (docs/adr/0066).
+// What policy files were parsed to. A file is parsed again only if it has changed.
 
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';

@@ -1,4 +1,5 @@
 // The settings for notices. They are the same for a standalone sidecar and for a replica.
+// They are not policy fields: URLs are secrets, and a policy's author must not choose where a replica connects.
 
 import { type SettingParser, secret, string, url } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';

@@ -1,4 +1,5 @@
 // Sends notices to a Slack-compatible webhook: each once, in order, one per second.
+// Messages are plain `text` without blocks, which other chat servers accept too.
 
 import type { NoticeChanges } from '../../core/notices/active-notices.ts';
 import type { Notice } from '../../core/notices/notice.ts';

@@ -1,4 +1,5 @@
 // The predefined actions of `restrictedActions`, and the tool names and shell commands by which each is recognized.
+// They are code, because a `when` expression searches only short texts and cannot tell `rm a` from `echo "rm a"`.
 
 export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
 export type RestrictedAction = (typeof ACTIONS)[number];

@@ -1,4 +1,4 @@
-// The work of an agent for the agents that called it over A2A. They pay for its calls too (ADR 60).
+// The work of an agent for the agents that called it over A2A. They pay for its calls too (docs/adr/0060-a2a.md).
 
 /** The most agents in a row that may call each other, whatever the policies say. */
 export const MAX_DELEGATION_DEPTH = 16;

@@ -1,4 +1,4 @@
-// A call as it counts for a payer: the same call, with the payer's identity, under the payer's limits (ADR 60).
+// A call as it counts for a payer: the same call, with the payer's identity, under the payer's limits.
 
 import type { Call } from '../call/call.ts';
 import type { Payer } from '../call/delegation.ts';

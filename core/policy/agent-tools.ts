@@ -1,5 +1,5 @@
 // Which rules apply to tools inside the agent, which the sidecar sees only in model responses. Rules that name the tool
-// always apply. Rules for all tools apply only with `governAgentTools: All` (docs/adr/0023).
+// always apply. Rules for all tools apply only with `governAgentTools: All` (docs/adr/0024-withheld-tool-calls.md).
 
 import type { Call } from '../call/call.ts';
 import type { AgentTools, Limit } from './policy.ts';

@@ -1,6 +1,6 @@
 // Building blocks of the policy description: scalars, lists, and functions that make fields of them. Each has a `form`,
 // a noun phrase that completes "must be ..." and "is required: write ...". `title` names it in the field reference. The
-// schema library's functional variant needs half the memory of the one with methods (docs/adr/0002).
+// schema library's functional variant needs half the memory of the one with methods.
 
 import * as z from 'zod/mini';
 import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';

@@ -1,4 +1,4 @@
-// What the documents of the last revision were parsed to. Most revisions change few of them (docs/adr/0066).
+// What the documents of the last revision were parsed to. Most revisions change few of them.
 
 /** A few milliseconds of parsing. */
 const CHARACTERS_AT_ONCE = 4_096;

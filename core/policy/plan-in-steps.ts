@@ -1,4 +1,5 @@
-// Plans many policies in short steps, between which calls are decided under the old ones (docs/adr/0066).
+// Plans many policies in short steps, between which calls are decided under the old ones. A worker thread would hold a
+// second heap, and its results would still have to be copied in steps.
 
 import { type PolicySet, planPolicySet, type Reach, type Selectable, selects } from './plan.ts';
 import type { Policy } from './policy.ts';

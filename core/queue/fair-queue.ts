@@ -1,5 +1,6 @@
 // The calls that wait for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996).
 // Parties share the queue by weight. The users of a party, and the sessions of a user, share equally.
+// Each party has the weight, not its class: else one Background agent would get more than each of 100 Normal ones.
 
 import type { FairnessSubject } from '../call/subject.ts';
 import { type Tag, TagTree } from './tag-tree.ts';

@@ -1,5 +1,6 @@
 // Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id: it has forgotten
 // its votes and acknowledgements. So it is removed and added as a new member, which gets a copy from the others.
+// A new cluster needs all members to be empty: two empty ones would begin a second cluster beside the one with data.
 
 import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';

@@ -33,7 +33,8 @@ const NODE = '/usr/local/bin/node';
 const WAIT = `(function wait() { net.connect(${GRPC_PORT}, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()`;
 
 // The startup probe of a sidecar. Kubelet probes before a process can listen, and reports each failure as a Warning
-// event. So this probe waits inside the container.
+// event. So this probe waits inside the container. A `postStart` hook would delay the pod's address, which some network
+// plugins need before they let the pod reach the control plane.
 
 /**
  * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents start without a

@@ -1,5 +1,5 @@
 // Tells the sidecar of a called agent for whom the agent works. The message carries a random id in its W3C baggage, and
-// the agent passes that on with its own calls. The id says nothing itself: it is looked up here (ADR 60).
+// the agent passes that on with its own calls. The id says nothing itself: it is looked up here (docs/adr/0060-a2a.md).
 
 import { hash, randomUUID } from 'node:crypto';
 import { CLEAN_ID } from '../../core/call/call.ts';

@@ -1,5 +1,5 @@
 // A2A as a protocol of tool servers. A message stays the plain call of its path that it would be without A2A, so
-// policies on that path keep their meaning. Reads are free (ADR 60).
+// policies on that path keep their meaning. Reads are free.
 
 import { type CallCost, STRENGTHS } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';

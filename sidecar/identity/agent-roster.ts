@@ -1,5 +1,6 @@
 // Which agents a sidecar governs. Each name has its own buckets, so a caller with unlimited names would have unlimited
 // quota. Names are therefore listed, or their number is bounded.
+// An idle name is never forgotten, or a caller would get new ones all the time.
 
 import { SharedCapacity } from '../../core/common/member-share.ts';
 

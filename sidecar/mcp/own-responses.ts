@@ -1,5 +1,6 @@
 // The responses that the sidecar writes to MCP clients, and its edits of their servers' lists. Those clients throw on
 // any status but 2xx, and show only results to the model.
+// The `resources` capability is never added to a server: the sidecar would have to answer all of its methods.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';

@@ -1,4 +1,5 @@
-// MCP as a protocol of tool servers: finds the calls in the messages of a request (ADR 25).
+// MCP as a protocol of tool servers: finds the calls in the messages of a request. Each round of a call that asks for
+// input counts, because a caller can mark any call as a later round.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';

@@ -1,4 +1,5 @@
 // The settings that a control plane sends to its sidecars, as text. They persist across restarts, as its policies do.
+// They do not come from variables or ConfigMaps, because a pod's owner could forge those.
 
 import { join } from 'node:path';
 import { SavedFile } from '../../common/state-file/saved-file.ts';

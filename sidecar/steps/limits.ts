@@ -1,5 +1,5 @@
 // The steps that reserve each call's cost: under the agent's own limits, and then under those of each agent that called
-// it and pays (ADR 60). A call keeps its reservations while the next one waits for a limit.
+// it and pays. A call keeps its reservations while the next one waits for a limit.
 
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';

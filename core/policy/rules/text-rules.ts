@@ -1,4 +1,5 @@
-// Finds text that is well-formed and can never match: pasted typography, and names in the wrong case (docs/adr/0065).
+// Finds text that is well-formed and can never match: pasted typography, and names in the wrong case. It reports and
+// never repairs, so that a stored policy keeps its meaning.
 
 import { CALL_KINDS } from '../../call/call.ts';
 import { findOddity, toBareText } from '../../common/plain-text.ts';

@@ -1,4 +1,5 @@
-// Validates and compiles `when`: a CEL expression over the attributes of a call (docs/adr/0010).
+// Validates and compiles `when`: a CEL expression over the attributes of a call. Its library checks types and bounds
+// what it parses; deep brackets overflow the stack of @bufbuild/cel.
 
 import {
   type ASTNode,

@@ -1,5 +1,6 @@
 // The schema in which genai-prices (https://github.com/pydantic/genai-prices) publishes prices, as far as bills depend
 // on it.
+// Only its data is used: its library computes in floats, and is too slow and large for a sidecar.
 
 export type MatchRule =
   | { readonly equals: string }

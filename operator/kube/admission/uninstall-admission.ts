@@ -1,6 +1,7 @@
 // Sets the status of every policy to Unknown just before `helm uninstall` removes the operator's permissions. Helm's
-// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook:
-// docs/adr/0051-status-and-removal.md.
+// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook. A Job as the hook would
+// fail the uninstall where its pod cannot start. At their own shutdown, operators have already lost their service
+// account.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';

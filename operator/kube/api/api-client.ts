@@ -1,5 +1,6 @@
-// The client for the Kubernetes API server. It uses plain JSON, so that unknown fields are never lost.
-// docs/adr/0045-kubernetes-client.md explains how it uses the official client.
+// The client for the Kubernetes API server. It uses plain JSON, so that unknown fields are never lost. The official
+// client's models would drop them. Each request obeys `Retry-After` by itself: one pause for all would let a limit on
+// events stop token reviews.
 
 import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';

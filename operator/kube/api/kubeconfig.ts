@@ -1,4 +1,5 @@
 // Reads the operator's cluster and user from kubeconfig files, or from the service account files of its pod.
+// It never takes ~/.kube/config by itself: an operator rewrites webhooks, so a wrong cluster is worse than an error.
 
 import { delimiter, dirname, resolve } from 'node:path';
 import type { Cluster, User } from '@kubernetes/client-node';

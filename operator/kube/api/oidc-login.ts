@@ -1,5 +1,5 @@
 // The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always
-// throws in 2.0.2 (docs/adr/0045-kubernetes-client.md).
+// throws in 2.0.2, because it passes a string where openid-client demands a URL.
 
 import { Agent } from 'undici';
 import { mapOf } from '../../../core/common/plain-value.ts';

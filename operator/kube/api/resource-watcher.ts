@@ -1,5 +1,6 @@
 // Watches a collection of resources: lists it, then watches from that version. It lists again after any failure (a
 // broken or stalled watch, an expired version), and also periodically.
+// The official client's informer stops permanently after a reset or a 500, and keeps whole objects.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';

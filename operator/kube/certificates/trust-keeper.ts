@@ -1,5 +1,6 @@
 // Renews certificates, and reconciles the objects that hold them: Secrets, CA bundles, and the caBundle of the
 // webhooks.
+// It polls, because a watch would need the right to list Secrets.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -133,6 +134,7 @@ export async function trustWebhooks(
       method: 'PATCH',
       path,
       query: { fieldManager: MANAGER },
+      // Server-side apply would have to name each webhook, and so would own it.
       isMerge: true,
       body: {
         apiVersion: 'admissionregistration.k8s.io/v1',

@@ -1,6 +1,6 @@
 // Tracks background jobs: calls that keep running at the provider after their response has ended. The sidecar learns a
-// job's usage when the agent polls the provider through it. Until then the job is charged as reserved
-// (docs/adr/0013-responses-whose-cost-shows-later.md).
+// job's usage when the agent polls the provider through it. Until then the job is charged as reserved. It keeps its
+// concurrency slot, or background calls would bypass that limit. Polling takes none, or it could never get one.
 
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
 import type { Clock } from '../../../runtime/clock.ts';

@@ -1,5 +1,5 @@
-// The routes for tools that run inside the caller, which `limited()` of the clients uses (ADR 63). A reservation is an
-// ordinary exchange with a stand-in upstream, whose answer lasts as long as the tool runs.
+// The routes for tools that run inside the caller, which `limited()` of the clients uses. A reservation is an ordinary
+// exchange with a stand-in upstream, whose answer lasts as long as the tool runs.
 //
 // - POST /v1/reservations?tool=NAME takes the arguments of the call. 201 allows it, and that response stays open.
 // - POST /v1/reservations/ID takes how the call ended, and ends that response. So does closing its connection.

@@ -157,7 +157,7 @@ const MAX_CONFIRMED = 64;
 
 /**
  * Where upstreams speak one protocol. Only their configuration and their servers can say so: a client could disguise a
- * plain call as a free request of the protocol (ADR 25).
+ * plain call as a free request of the protocol.
  */
 export class ToolEndpoints {
   /** By `paths`, which the copies of an upstream share. */

@@ -1,4 +1,5 @@
 // The TCP sockets of a network namespace, as Linux lists them in /proc/net/tcp and tcp6.
+// Reading them needs no capability, unlike eBPF or redirecting traffic, so restricted Pod Security allows it.
 
 import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';

@@ -1,4 +1,5 @@
 // A bounded queue of ended spans on their way to the collector. No call waits for it.
+// The SDK's batch processor reports its drops only to a MeterProvider, and a sidecar has none.
 
 import type { SendToCollector } from '../../../runtime/otlp/collector.ts';
 

@@ -16,7 +16,7 @@ import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialec
 const MAX_PIECES = 1_024;
 
 export type ReadTurn = ConversationTurn & {
-  /** A hash of the first message of the user. */
+  /** A hash of the first message of the user. Stored quarantines name it, so its function must not change. */
   readonly opening: number;
   /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;

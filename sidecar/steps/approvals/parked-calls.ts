@@ -1,4 +1,5 @@
 // The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
+// They wait outside the decider, so they hold no slot, share or place in a queue.
 
 import { randomUUID } from 'node:crypto';
 import { type ApprovalService, subjectOf } from '../../../admin/approval-keeper.ts';

@@ -1,5 +1,7 @@
 // Decides whether the sidecar signs a request again, and with which credentials. A signature covers host and path, so
-// the client's is worthless behind the sidecar. See docs/adr/0057-bedrock.md.
+// the client's is worthless behind the sidecar. By default only a signature that verifies is replaced: signing every
+// request would give the user's role to any local process. Temporary credentials differ between processes, so roles and
+// SSO need `--aws-signing any`.
 
 import { timingSafeEqual } from 'node:crypto';
 import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../common/agent-env/container-variables.ts';

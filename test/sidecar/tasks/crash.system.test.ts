@@ -29,7 +29,7 @@ const withBudget = (calls: number) =>
     ],
   });
 
-/** Room for the task and one more call. With --state any crash also costs the one unit that was saved ahead (ADR 8). */
+/** Room for the task and one more call. With --state any crash also costs the one unit that was saved ahead. */
 const POLICIES = { etcd: withBudget(2), state: withBudget(3) };
 
 const POINTS = TASK_WRITES.flatMap((write) =>
