@@ -1,4 +1,4 @@
-// The tiers of the tests. A file's name or folder says what it needs: see docs/testing.md.
+// The tiers of the tests. A file's name or folder says what it needs: see CONTRIBUTING.md.
 
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';

@@ -61,7 +61,7 @@ describe('calls that bypass the sidecar', { timeout: 600_000 }, () => {
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)
       .toMatchObject({ status: 'False', reason: 'CallsPastSidecar' });
     await expect
-      .poll(() => flyball.follow('docs/past-sidecar.md#find-the-pods'), PATIENCE)
+      .poll(() => flyball.follow('docs/kubernetes/security.md#find-the-pods'), PATIENCE)
       .toMatch(
         /Warning +CallsPastSidecar .*agents\/code-review-.*openai at .*flyball\.dev\/capture[\s\S]*calls go past the sidecar/,
       );
@@ -94,7 +94,7 @@ describe('calls that bypass the sidecar', { timeout: 600_000 }, () => {
     await runIn('reader', 'fetch(process.env.OPENAI_BASE_URL + "/models").then((answer) => answer.text())');
     const withoutAddress = '[{"op":"remove","path":"/spec/template/spec/containers/0/command"}]';
     await inAgents('patch', 'deployment/code-review', '--type=json', '-p', withoutAddress);
-    await flyball.follow('docs/past-sidecar.md#fix-it');
+    await flyball.follow('docs/kubernetes/security.md#fix-a-bypass');
     await expect.poll(examine, PATIENCE).toEqual(['calls-may-go-past pod/reader in agents']);
     expect(await flyball.conditionOf('Enforced')).toMatchObject({ status: 'True' });
     expect(await inAgents('logs', 'meshed', '-c', 'flyball')).not.toContain('past the sidecar');

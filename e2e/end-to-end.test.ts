@@ -49,7 +49,7 @@ describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
     // The node has the images under the names that the chart has by default.
     const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
-    await flyball.follow('docs/kubernetes.md#the-chart', { REGISTRY: 'flyball.dev', '--wait': withPage });
+    await flyball.follow('docs/kubernetes/install.md#the-chart', { REGISTRY: 'flyball.dev', '--wait': withPage });
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
   }, 150_000);
 
@@ -70,7 +70,7 @@ describe('a user of a cluster', () => {
   it('labels the namespace, restarts them, and sees that the policy is enforced in all of them', async () => {
     // The limit of policy.yaml, by which the provider judges below.
     const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
-    expect(await flyball.follow('docs/kubernetes.md#the-first-policy', limit)).toMatch(
+    expect(await flyball.follow('docs/kubernetes/install.md#the-first-policy', limit)).toMatch(
       /^code-review +Enforce /m,
     );
     await flyball.waitFor('Enforced=True');

@@ -1,4 +1,4 @@
-// An installation from rendered manifests, as docs/gitops.md describes. Each test builds on the previous ones.
+// An installation from rendered manifests, as docs/kubernetes/install.md#gitops describes. Each test builds on the previous ones.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -61,7 +61,7 @@ describe('an installation from rendered manifests', () => {
   it('injects sidecars with its webhook on port 443', async () => {
     const [values, manifests] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
     writeFileSync(values, 'webhook: {port: 443}');
-    await flyball.follow('docs/gitops.md#install-from-rendered-manifests', {
+    await flyball.follow('docs/kubernetes/install.md#gitops', {
       VALUES: values,
       MANIFESTS: manifests,
     });
@@ -88,7 +88,7 @@ describe('an installation from rendered manifests', () => {
       flyball.kubectl('get', 'secret/flyball-etcd', '-n', 'flyball', '-o', `jsonpath={.metadata.${path}}`);
     await expect.poll(() => etcdSecret('ownerReferences[*].kind'), PATIENT).toContain('StatefulSet');
     const etcdUid = await etcdSecret('uid');
-    await flyball.follow('docs/gitops.md#when-the-role-is-replaced');
+    await flyball.follow('docs/kubernetes/install.md#objects-that-the-control-plane-writes');
     const uid = await roleUid();
     await expect.poll(() => ownedBy(uid), PATIENT).toEqual(before);
     await expect

@@ -51,7 +51,7 @@ beforeAll(async () => {
     `--key=${at('tls.key')}`,
   );
   await flyball.kubectl('create', 'namespace', 'agents');
-  await flyball.follow('docs/injection.md#sidecars-in-pods');
+  await flyball.follow('docs/kubernetes/install.md#sidecar-injection');
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
 }, 900_000);
@@ -249,7 +249,7 @@ describe('a private CA', () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The certificate .* flyball\.dev\/upstream-ca/,
       );
-      await flyball.follow('docs/injection.md#private-cas', { CA_FILE: at('ca.crt') });
+      await flyball.follow('docs/kubernetes/install.md#private-cas', { CA_FILE: at('ca.crt') });
       expect(await call(await reviewer(), 'openai')).toBe('served');
     },
     STEP_MS,
@@ -271,7 +271,7 @@ describe('the key in the sidecar', () => {
     'an agent with the address in its code is denied by the provider, and served through the sidecar',
     async () => {
       expect(await callPast(await reviewer())).toBe('served');
-      await flyball.follow('docs/provider-keys.md#set-it-up', { KEY_FILE: at('first') });
+      await flyball.follow('docs/kubernetes/security.md#give-the-key-to-the-sidecar', { KEY_FILE: at('first') });
       const pod = await reviewer();
       expect(await callPast(pod)).toMatch(/^Error: 401 /);
       expect(await call(pod, 'openai')).toBe('served');
@@ -293,7 +293,7 @@ describe('the key in the sidecar', () => {
   it(
     'a rotated key is used without a restart, and no key is logged',
     async () => {
-      await flyball.follow('docs/provider-keys.md#rotate-a-key', { KEY_FILE: at('second') });
+      await flyball.follow('docs/kubernetes/security.md#rotate-a-key', { KEY_FILE: at('second') });
       await expect
         .poll(() => callAfterRenewal('early', 'anthropic').then(latestKey), PATIENCE)
         .toBe(SECOND_KEY);
@@ -320,7 +320,7 @@ describe('the key in the sidecar', () => {
         '-o',
         'jsonpath={.status.podIP}',
       );
-      await flyball.follow('docs/provider-keys.md#close-other-ways-out', { PROVIDER_CIDR: `${address}/32` });
+      await flyball.follow('docs/kubernetes/security.md#restrict-egress', { PROVIDER_CIDR: `${address}/32` });
       await flyball.cluster.enforceNetworkPolicies();
       await expect.poll(other, PATIENCE).toBe('closed');
       expect(await call(pod, 'openai')).toBe('served');
@@ -335,16 +335,16 @@ describe('other settings of a sidecar', () => {
   it(
     'prices of the chart reach a sidecar that runs, and its decision log makes a policy',
     async () => {
-      await flyball.follow('docs/injection.md#the-decision-log');
+      await flyball.follow('docs/kubernetes/install.md#the-decision-log');
       const pod = await reviewer();
-      await flyball.follow('docs/injection.md#prices-and-user-keys', { PRICES_FILE: at('prices.json') });
+      await flyball.follow('docs/kubernetes/install.md#prices-and-user-keys', { PRICES_FILE: at('prices.json') });
       const dearestMicros = async (): Promise<number> => {
         await call(pod, 'openai');
         const log = await inAgents('logs', pod, '-c', 'flyball');
         return Math.max(...[...log.matchAll(/"costMicros":(\d+)/g)].map(([, micros]) => Number(micros)));
       };
       await expect.poll(dearestMicros, PATIENCE).toBeGreaterThan(1e6);
-      const suggested = await flyball.follow('docs/injection.md#limits-from-the-decision-log');
+      const suggested = await flyball.follow('docs/kubernetes/install.md#suggest-limits-from-the-decision-log');
       const applied = await flyball.cluster.run(
         'kubectl',
         ['apply', '--dry-run=server', '-f', '-'],

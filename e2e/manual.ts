@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 /** The placeholders in a command, such as `REGISTRY`, with the values that a test substitutes. */
 export type Placeholders = Readonly<Record<string, string>>;
 
-/** A page and a heading, as a link has them: `docs/kubernetes.md#the-first-policy`. */
+/** A page and a heading, as a link has them: `docs/kubernetes/install.md#the-first-policy`. */
 export type Section = `${string}.md#${string}`;
 
 /** The `sh` blocks of a page, in order, by the anchors of the headings that they stand under. */

@@ -1,4 +1,4 @@
-// With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes.md allow exactly what Flyball
+// With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes/install.md allow exactly what Flyball
 // needs. Each test builds on the previous ones.
 
 import { readFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** What docs/kubernetes.md tells people to apply for their agents. */
+/** What docs/kubernetes/install.md tells people to apply for their agents. */
 function policyOfPage(): string {
   const page = readFileSync(new URL('../docs/kubernetes/install.md', import.meta.url), 'utf8');
   const [, policy] = /```yaml\n([^`]*kind: NetworkPolicy[^`]*)```/.exec(page) ?? [];

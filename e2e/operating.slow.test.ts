@@ -1,4 +1,4 @@
-// docs/operating.md on a real cluster: workloads are restarted, and the control plane is gone under traffic.
+// docs/kubernetes/production.md on a real cluster: workloads are restarted, and the control plane is gone under traffic.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -50,7 +50,7 @@ it('after the restarts of the manual, every kind of workload has a sidecar', {
   await expect.poll(listPods, PATIENTLY).toEqual(apps.map((app) => `${app} 1/1`));
 
   await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-  await flyball.follow('docs/operating.md#restart-workloads', { 'pod.yaml': writePod() });
+  await flyball.follow('docs/kubernetes/production.md#restart-workloads', { 'pod.yaml': writePod() });
   await expect.poll(listPods, PATIENTLY).toEqual(apps.map((app) => `${app} 2/2`));
   expect(await inAgents('get', 'job', 'nightly', '-o', 'jsonpath={.status.failed}')).toBe('');
 });

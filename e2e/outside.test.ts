@@ -1,4 +1,4 @@
-// docs/outside-cluster.md on a cluster: the operator and its etcd are processes of this machine.
+// docs/kubernetes/install.md#an-operator-outside-the-cluster on a cluster: the operator and its etcd are processes of this machine.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -42,8 +42,8 @@ async function findAddress(): Promise<string> {
 
 it('an operator outside the cluster injects sidecars, and they enforce its policies', async () => {
   const ADDRESS = await findAddress();
-  await flyball.follow('docs/outside-cluster.md#prepare-the-cluster', { ADDRESS });
-  await flyball.follow('docs/outside-cluster.md#give-it-a-login', { FOLDER: folder });
+  await flyball.follow('docs/kubernetes/install.md#prepare-the-cluster', { ADDRESS });
+  await flyball.follow('docs/kubernetes/install.md#give-the-operator-a-kubeconfig', { FOLDER: folder });
   const etcd = execFileSync(new URL('../scripts/etcd', import.meta.url).pathname, {
     encoding: 'utf8',
   }).trim();
@@ -51,7 +51,7 @@ it('an operator outside the cluster injects sidecars, and they enforce its polic
   await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
   const image = { 'REGISTRY/flyball:0.1.0': 'flyball.dev/flyball:0.1.0' };
   const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
-  await start('operator.log', scriptOf('docs/outside-cluster.md#run-it', placeholders));
+  await start('operator.log', scriptOf('docs/kubernetes/install.md#run-the-operator', placeholders));
   onTestFailed(() => void process.stderr.write(logOf('operator.log')));
   await expect.poll(() => logOf('operator.log'), { timeout: 120_000 }).toContain('listening for sidecars');
 

@@ -46,7 +46,7 @@ describe('a namespace with a quota', { timeout: 600_000 }, () => {
     await flyball.kubectl('scale', 'deployment/small', '-n', 'tight', '--replicas=1');
     await rolledOut('agents');
     await flyball.waitFor('Enforced=True');
-    expect(await flyball.follow('docs/resources.md#what-a-sidecar-gets')).toMatch(
+    expect(await flyball.follow('docs/kubernetes/install.md#cpu-and-memory-of-sidecars')).toMatch(
       /^code-review-\S+ +Burstable +100m +128Mi +400m +256Mi$/m,
     );
   });

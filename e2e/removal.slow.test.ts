@@ -111,7 +111,7 @@ describe('a cluster with agents, a database and other services', () => {
   }, 200_000);
 
   it('says nothing is enforced after a plain helm uninstall', async () => {
-    await flyball.follow('docs/kubernetes.md#remove-only-the-control-plane');
+    await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
@@ -120,7 +120,7 @@ describe('a cluster with agents, a database and other services', () => {
   it('is uninstalled although no operator can start, and the API server counts that for the alert', async () => {
     const helm = (...words: readonly string[]) => flyball.cluster.run('helm', [...words, '-n', 'flyball']);
     await helm('install', 'flyball', CHART, '--set', 'image.tag=missing,etcd.image.tag=missing');
-    await flyball.follow('docs/kubernetes.md#remove-only-the-control-plane');
+    await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
     const failures = 'apiserver_admission_webhook_fail_open_count{name="uninstall.flyball.dev"';
     expect(await shell('kubectl get --raw /metrics | grep -F "$1"', failures)).toMatch(/} [1-9]/);
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
@@ -139,7 +139,7 @@ describe('a cluster with agents, a database and other services', () => {
   it('restarts every workload without its sidecar, names the Job, and leaves the database alone', async () => {
     const database = () => flyball.kubectl('get', 'pod/db', '-n', 'agents', '-o', 'jsonpath={.metadata.uid}');
     const before = await database();
-    expect(await flyball.follow('docs/kubernetes.md#remove')).toContain(
+    expect(await flyball.follow('docs/kubernetes/install.md#uninstall')).toContain(
       'job/report in agents (1 pod): a restart',
     );
     expect(await governedApps()).toEqual(['report']);
@@ -151,7 +151,7 @@ describe('a cluster with agents, a database and other services', () => {
 
   it('has nothing left to do the second time, with or without policies', async () => {
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
-    await flyball.follow('docs/kubernetes.md#remove-policies-and-volumes');
+    await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
   }, 200_000);
 });

@@ -1,4 +1,4 @@
-// docs/troubleshooting.md: each symptom is reproduced, the commands of its section show the cause, and the fix works.
+// docs/help/troubleshooting.md: each symptom is reproduced, the commands of its section show the cause, and the fix works.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ProgramFailure } from './cluster/program.ts';
@@ -74,7 +74,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     });
     const mend = async (): Promise<void> => {
       await doctor.named('etcd-unwell', 'pod flyball/flyball-etcd-0');
-      const hangs = () => read('docs/troubleshooting.md#helm-install-hangs');
+      const hangs = () => read('docs/help/troubleshooting.md#helm-install-hangs');
       await expect.poll(hangs, PATIENT).toMatch(/data-flyball-etcd-0 +Pending.*\nerror etcd-unwell: .*\n$/);
       await doctor.fix('etcd-unwell', { placeholders: { CLASS: 'standard' } });
     };
@@ -86,9 +86,9 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], AGENT);
     await flyball.apply('policy.yaml', (text) => text.replace('600, window: 1m, burst: 10', '1, window: 1h'));
     await agentPod();
-    const enforced = () => read('docs/troubleshooting.md#enforced-is-not-true');
+    const enforced = () => read('docs/help/troubleshooting.md#enforced-is-not-true');
     await expect.poll(enforced, PATIENT).toMatch(/Reason: +PodsNotInjected/);
-    expect(await read('docs/troubleshooting.md#my-pod-has-no-sidecar')).toMatch(
+    expect(await read('docs/help/troubleshooting.md#my-pod-has-no-sidecar')).toMatch(
       /^error namespace-not-labelled: namespace agents/m,
     );
     await doctor.fix('namespace-not-labelled');
@@ -100,7 +100,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     const POD = await agentPod();
     await expect.poll(() => callFrom(POD), PATIENT).toMatchObject({ status: 429 });
     const { decision: DECISION } = await callFrom(POD);
-    const printed = await read('docs/troubleshooting.md#my-agent-gets-429', { POD, DECISION });
+    const printed = await read('docs/help/troubleshooting.md#my-agent-gets-429', { POD, DECISION });
     expect(printed).toMatch(/^agents\/code-review +calls/m);
     expect(printed).toContain('for agent code-review in agents');
     await flyball.apply('policy.yaml');
@@ -111,7 +111,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await inAgents('set', 'env', 'deployment/code-review', 'OPENAI_BASE_URL=http://127.0.0.1:4000/v1');
     const POD = await agentPod();
     await expect.poll(() => callFrom(POD), PATIENT).toMatchObject({ status: 502 });
-    expect(await read('docs/troubleshooting.md#my-agent-gets-502', { POD })).toContain('upstream_failed');
+    expect(await read('docs/help/troubleshooting.md#my-agent-gets-502', { POD })).toContain('upstream_failed');
   });
 
   it('pods are not created', async () => {
@@ -121,7 +121,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     );
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], misnamed);
     await expect
-      .poll(() => read('docs/troubleshooting.md#pods-are-not-created'), PATIENT)
+      .poll(() => read('docs/help/troubleshooting.md#pods-are-not-created'), PATIENT)
       .toMatch(/admission webhook "\w+\.flyball\.dev" denied the request.*flyball\.dev\/agent/);
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], AGENT);
     await agentPod();
@@ -139,8 +139,8 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await expect.poll(pods, PATIENT).toMatch(/ 1\/2 +Running/);
     const [POD = ''] = (await pods()).split(' ');
     expect(await callFrom(POD)).toMatchObject({ status: 503, reason: 'POLICIES_MISSING' });
-    expect(await read('docs/troubleshooting.md#my-agent-gets-503', { POD })).toMatch(/"policies","ok":false/);
-    const printed = await read('docs/troubleshooting.md#my-pod-is-12', { POD });
+    expect(await read('docs/help/troubleshooting.md#my-agent-gets-503', { POD })).toMatch(/"policies","ok":false/);
+    const printed = await read('docs/help/troubleshooting.md#my-pod-is-12', { POD });
     expect(printed.match(/^error \S+/gm)).toEqual(['error operator-not-ready:']);
     await flyball.kubectl('patch', 'service', 'flyball', '-n', 'flyball', '-p', NO_OPERATORS);
     const mendService = () => doctor.fix('webhook-unreachable');

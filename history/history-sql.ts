@@ -1,4 +1,4 @@
-// The tables of the usage history, in format 2 of docs/compatibility.md, and the statements on them.
+// The tables of the usage history, in format 2 of docs/reference/compatibility.md, and the statements on them.
 
 import { DAY_MS } from '../core/history/coarse-sums.ts';
 import { AMOUNTS, DIMENSIONS, type Dimension, type HourSum, OTHERS } from '../core/history/hour-sum.ts';

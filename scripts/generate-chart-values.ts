@@ -162,7 +162,7 @@ helm install flyball helm/flyball --namespace flyball --create-namespace --wait
 helm test flyball --namespace flyball     # can a sidecar do what it must?
 \`\`\`
 
-How to use and operate it: [docs/kubernetes.md](../../docs/kubernetes.md). Names of release and namespace are free. \`values-ha.yaml\` is
+How to use and operate it: [docs/kubernetes/install.md](../../docs/kubernetes/install.md). Names of release and namespace are free. \`values-ha.yaml\` is
 for clusters that must not stop. A value that is not in this table is rejected.
 
 | value | type | default | what it does |

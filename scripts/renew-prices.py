@@ -274,7 +274,7 @@ def main(target):
         }
         overlays = {list_id: to_overlay(list_id, entries_of(litellm, list_id), by_id, today) for list_id in LISTS}
     Path(target, "date-data.ts").write_text(f"// Written by `make prices`.\n\nexport const LIST_DATE = '{today}';\n")
-    licence = "// under the MIT licence, whose text is in docs/third-party-licenses.md."
+    licence = "// under the MIT licence, whose text is in docs/reference/third-party-licenses.md."
     head = f"""\
 // Written by `make prices` from genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.),
 {licence}

@@ -1,6 +1,6 @@
 /*
  * Sidecars spend their shares of a limit locally, and use their fallback allowances while the owner is unavailable:
- * core/lease/, docs/adr/0021-local-shares.md. Names in this model call an allowance a `part`.
+ * core/lease/, docs/project/lease-design.md. Names in this model call an allowance a `part`.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.

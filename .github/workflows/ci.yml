@@ -6,7 +6,7 @@ on:
   schedule: [{ cron: '17 2 * * *' }]
 permissions:
   contents: read
-# One job for each tier of docs/testing.md.
+# One job for each tier of CONTRIBUTING.md.
 jobs:
   fast:
     runs-on: ubuntu-latest

@@ -32,7 +32,7 @@ const AMOUNT_FLAG = {
 
 const LISTS =
   'Lists the approval requests that can be answered: open ones with the arguments of their calls, and those whose answer can\n' +
-  'still be changed. More: docs/approvals.md.';
+  'still be changed. More: docs/guides/tools-and-approvals.md#require-approval.';
 
 const APPROVES =
   'A tool call passes once, with the arguments that were shown. A budget gets an extra amount for its current period. It also\n' +

@@ -11,7 +11,7 @@ export const CAPTURE = {
   env: 'FLYBALL_CAPTURE',
   parser: oneOf(['off', 'hooks', 'all'] as const),
   default: 'hooks',
-  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). See docs/capture.md.',
+  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). See docs/guides/agents-and-providers.md#capture.',
 } as const;
 
 export type CaptureMode = 'off' | CaptureWish['mode'];

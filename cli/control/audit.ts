@@ -38,7 +38,7 @@ export const audit: Command<typeof TABLE> = reportingProblems('flyball', {
   description:
     'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +
     'has the digest of the one before. `verify` walks this chain and names the first broken link: an entry or a\n' +
-    'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/audit.md.',
+    'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/kubernetes/security.md#audit-record.',
   examples: [
     ['flyball audit list --etcd http://127.0.0.1:2379', 'the changes, newest last'],
     ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'an export to keep elsewhere'],

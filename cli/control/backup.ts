@@ -49,7 +49,7 @@ export const BACKUP_HELP = {
   description:
     '`save` writes all that the control plane keeps in etcd into a file, while it runs. `restore` replaces what etcd has with that;\n' +
     'stop the control plane first. Sidecars go on without a restart, and the audit record shows the gap. What budgets spent since\n' +
-    'the backup is not in it: say how much to count. The steps are in docs/backup.md.',
+    'the backup is not in it: say how much to count. The steps are in docs/kubernetes/production.md#backup-and-restore.',
 } as const;
 
 /** A save or a restore. `by` names the user. Resolves to the text to print. */
@@ -93,7 +93,7 @@ export async function toBackupTask({
   if (spentPercent === undefined) {
     throw new Problem(
       'INVALID',
-      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/backup.md)',
+      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/kubernetes/production.md#backup-and-restore)',
     );
   }
   const from = file === undefined ? { takenMs: snapshotTime ?? 0 } : await readBackup(file);

@@ -24,7 +24,7 @@ export const operator: Command<typeof TABLE> = {
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
     'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status\n' +
     'of each policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs\n' +
-    'outside the cluster: docs/outside-cluster.md.',
+    'outside the cluster: docs/kubernetes/install.md#an-operator-outside-the-cluster.',
   examples: [
     ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
   ],

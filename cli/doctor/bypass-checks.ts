@@ -50,7 +50,7 @@ const unused: Check = {
       ({ where, pods, seen, orCapture }) => ({
         where,
         problem: `${pods} never called through the sidecar, in ${toDuration(seen)}`,
-        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/past-sidecar.md#pods-that-never-called`,
+        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#bypass-detection`,
       }),
     ),
 };
@@ -64,7 +64,7 @@ const BASE_URLS = standardProviders(PROVIDERS)
 function toFix({ upstream }: Sighting, orCapture: string): string {
   const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];
   const base = variable ?? `FLYBALL_URL, followed by /upstream/${upstream}`;
-  return `let the agent take its base URL from ${base}${orCapture}: docs/past-sidecar.md#fix-it`;
+  return `let the agent take its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
 }
 
 /** Names the next mode of capture, as the end of a sentence; '' if the pod has the last one. */

@@ -67,7 +67,7 @@ export function releaseOf({ metadata }: LabelledResource): string {
   return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
 }
 
-/** The install command of docs/kubernetes.md. */
+/** The install command of docs/kubernetes/install.md. */
 export const INSTALL =
   'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
   '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
@@ -164,7 +164,7 @@ export function orNetworkPolicy(
 ): string {
   const found = networkPolicies.find(({ metadata }) => namespaces.includes(metadata.namespace));
   if (found === undefined) return '';
-  return `; a NetworkPolicy in ${found.metadata.namespace} may block it: docs/kubernetes.md#where-traffic-is-denied-by-default`;
+  return `; a NetworkPolicy in ${found.metadata.namespace} may block it: docs/kubernetes/install.md#networkpolicies`;
 }
 
 /** `1 pod`, `3 pods`. */

@@ -16,7 +16,7 @@ import {
 import type { PodResource, WorkloadResource } from './resources.ts';
 
 const BEFORE_INSTALL =
-  'see docs/kubernetes.md#install, and run kubectl flyball doctor --before-install first';
+  'see docs/kubernetes/install.md#install, and run kubectl flyball doctor --before-install first';
 
 const missing: Check = {
   name: 'not-installed',
@@ -100,7 +100,7 @@ const etcdUnwell: Check = {
 const FULL: CheckFinding = {
   where: 'etcd',
   problem: 'it is full and takes no writes (alarm NOSPACE)',
-  note: 'etcdctl needs its address and certificates; if it stays full, see docs/audit.md#when-etcd-is-full',
+  note: 'etcdctl needs its address and certificates; if it stays full, see docs/help/runbook.md#when-etcd-is-full',
   fix: 'etcdctl defrag --cluster && etcdctl alarm disarm',
 };
 
@@ -154,7 +154,7 @@ const etcdForgets: Check = {
       .map((etcd) => ({
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
-        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/backup.md)',
+        note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/kubernetes/production.md#backup-and-restore)',
         // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
         // empty. Their pods are deleted, because a rollout would hang while an old operator stays the publisher.
         fix: [

@@ -50,7 +50,7 @@ export const importLimits: Command<typeof TABLE> = {
     "Prints policies with the limits of FILE: OpenClaw's denied tools and concurrency,\n" +
     "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Each setting that is\n" +
     'left out is named. Credentials are never printed. The FILE - is standard input.\n' +
-    'docs/import.md lists what becomes of each setting.',
+    'docs/reference/files.md#what-import-maps lists what becomes of each setting.',
   examples: [['flyball import config.yaml > policies/imported.yaml', 'then read its comments']],
   table: TABLE,
   run: async ({ words, settings, terminal }) => {

@@ -60,7 +60,7 @@ export const clusterPage = clusterCommand({
   description:
     'Prints a link that signs in anyone who opens it. It is read-only unless you give --act, and never has more rights than you have.\n' +
     'If the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
-    'operator; others sign in with a token. More: docs/page-access.md.',
+    'operator; others sign in with a token. More: docs/kubernetes/security.md#web-ui-access.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
     ['kubectl flyball page -n team-a --to maria --for 72h', 'for a team lead, to read'],

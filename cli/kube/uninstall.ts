@@ -95,5 +95,5 @@ async function confirm(terminal: Terminal): Promise<void> {
 function sumUp({ installation }: RemovalPlan): string {
   if (installation !== undefined && installation.release === undefined)
     return `The control plane in ${installation.namespace} still runs, because another tool than helm manages it: remove it there, and run this again.`;
-  return 'Flyball is uninstalled. To delete policies and the volumes of etcd too: docs/kubernetes.md#remove-policies-and-volumes';
+  return 'Flyball is uninstalled. To delete policies and the volumes of etcd too: docs/kubernetes/install.md#remove-policies-and-volumes';
 }

@@ -32,7 +32,7 @@ export async function startOwnSidecar(
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
       `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning makes no tasks over stdio; ` +
-        'serve the tool over HTTP: docs/tasks.md\n',
+        'serve the tool over HTTP: docs/guides/your-own-code.md#run-a-long-tool-as-a-task\n',
     );
   const place: BudgetPlace =
     ofAgent === undefined || given.state !== undefined

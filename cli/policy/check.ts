@@ -27,7 +27,7 @@ type BrokenLoad = Extract<PolicyLoad, { kind: 'broken' }>;
 const MAX_LINE = 4_096;
 
 const HARD_CAP =
-  'For a hard cap, add strict: true to a rate, or write a budget (docs/concepts.md#hard-caps).\n';
+  'For a hard cap, add strict: true to a rate, or write a budget (docs/start/concepts.md#hard-caps).\n';
 
 /** Prints every problem of every file. The exit code is 1 if there is any. */
 export const check: Command<typeof TABLE> = {

@@ -15,7 +15,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');
-const OWN_MACHINES_PAGE = 'docs/providers.md#your-own-machines';
+const OWN_MACHINES_PAGE = 'docs/guides/agents-and-providers.md#local-models';
 
 /** One warning line for each such rule in the policies of a run with the providers `used`; '' if there is none. */
 export function describeIdleToolRules(

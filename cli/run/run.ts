@@ -58,7 +58,7 @@ const TABLE = {
     env: 'FLYBALL_CLIENT_LIMITS',
     parser: boolean(),
     default: 'false',
-    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/signals.md#clients.',
+    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/reference/errors.md#clients.',
   },
   open: OPEN,
   confirmation: CONFIRMATION,
@@ -114,12 +114,12 @@ export const run: Command<typeof TABLE> = {
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
-    'Calls of Node and Python that go to a model host by another address are captured: docs/capture.md.\n' +
-    `These providers are governed too if the environment has their variables (docs/providers.md):\n${OPTIONAL_NAMES}.\n` +
+    'Calls of Node and Python that go to a model host by another address are captured: docs/guides/agents-and-providers.md#capture.\n' +
+    `These providers are governed too if the environment has their variables (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
     'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
-    'wrap their functions in limited(): docs/clients.md. Policies are read again when their files change.\n' +
+    'wrap their functions in limited(): docs/guides/your-own-code.md#limit-a-function. Policies are read again when their files change.\n' +
     'Without policies it only measures: no limit applies.\n' +
     'With --join no sidecar is started: the one of a flyball serve is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
@@ -202,8 +202,8 @@ const OLLAMA_HINTS = {
 
 const CAPTURE_LEADS = {
   hooks:
-    'a native program needs --capture all, and a host that is not in docs/capture.md needs --upstream NAME=API+URL',
-  all: 'if it calls a host that is not in docs/capture.md, name that with --upstream NAME=API+URL',
+    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#capture needs --upstream NAME=API+URL',
+  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#capture, name that with --upstream NAME=API+URL',
 } as const;
 
 /** Variables that give an AWS SDK a region or credentials. */

@@ -136,7 +136,7 @@ function flagFix(name: string, url: string): string {
 }
 
 function joinedFix({ name, baseUrlVariables }: ProviderAddress, url: string): string {
-  return `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/bedrock.md`;
+  return `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/guides/agents-and-providers.md#amazon-bedrock`;
 }
 
 /** How to govern the calls of a command to Bedrock. Undefined if its variables or flags already mention Bedrock. */

@@ -40,7 +40,7 @@ export const serve: Command<typeof TABLE> = {
     'are served. Calls without a name in their path belong to the agent of --agent.\n' +
     'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
     'connects to it shares them.\n' +
-    'With --listen it also serves other machines, over TLS and to known users alone: docs/team-server.md.',
+    'With --listen it also serves other machines, over TLS and to known users alone: docs/guides/team-server.md.',
   examples: [
     [
       'flyball serve --policies policies/',
@@ -156,7 +156,7 @@ function describeServing(
     'Point an agent at it, NAME being its own:',
     `  flyball run --join ${origin} --agent NAME ${isProxy ? '--forward-proxy ' : ''}-- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
-    `  other providers: ${origin}/@NAME/PROVIDER (docs/providers.md)`,
+    `  other providers: ${origin}/@NAME/PROVIDER (docs/guides/agents-and-providers.md#providers)`,
     `  FLYBALL_URL=${urls.FLYBALL_URL}`,
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
     ...(isProxy

@@ -54,7 +54,7 @@ export const stop = adminCommand({
       'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
       'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool and --namespace,\n' +
       'which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
-      'More: docs/stops.md.',
+      'More: docs/guides/stops-and-runaways.md.',
     examples: [
       ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
       ['flyball stop --tool send_email --for 30m', 'agents go on without this tool'],
@@ -67,7 +67,7 @@ export const stop = adminCommand({
     description:
       'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
       'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to\n' +
-      'an operator; others write the field `stops` of a policy. More: docs/stops.md.',
+      'an operator; others write the field `stops` of a policy. More: docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [

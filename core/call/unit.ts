@@ -15,7 +15,7 @@
 //    core/policy/agent-tools.ts. Every call costs exactly one: COUNTED in effect-rules.ts,
 //    core/call/cost.ts, core/policy/strict.ts and sidecar/steps/joint-calls.ts.
 // 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
-//    docs/signals.md. Then run `make generate`.
+//    docs/reference/errors.md. Then run `make generate`.
 //
 // `flyball simulate` and `flyball suggest` read use from the decision log. To support the unit there, log it
 // (sidecar/observe/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/.

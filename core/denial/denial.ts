@@ -5,7 +5,7 @@ import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 
 /**
- * The closed list of deny classes (docs/signals.md). Each maps to one HTTP status and one rule for Retry-After.
+ * The closed list of deny classes (docs/reference/errors.md). Each maps to one HTTP status and one rule for Retry-After.
  *
  * - THROTTLED: the announced wait is at most 59 s.
  * - DEFERRED: the announced wait is longer.

@@ -36,7 +36,7 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
   return TARGET_PARTS.every((part) => a[part] === b[part]);
 }
 
-/** As JSON data, in format 1 of docs/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
+/** As JSON data, in format 1 of docs/reference/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
 export function toActionData({ kind, atMs, by, target, untilMs, reason }: StopAction): object {
   return {
     act: kind,

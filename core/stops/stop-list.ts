@@ -11,7 +11,7 @@ export type StopList = {
 
 export const NO_STOPS: StopList = { revision: 0, stops: [] };
 
-/** As JSON, in format 1 of docs/compatibility.md. */
+/** As JSON, in format 1 of docs/reference/compatibility.md. */
 export function formatStopList({ revision, stops }: StopList): string {
   return JSON.stringify({ revision, stops: stops.map(toActionData) });
 }

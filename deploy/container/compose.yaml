@@ -1,4 +1,4 @@
-# A team server: docs/team-server.md#in-a-container.
+# A team server: docs/guides/team-server.md#in-a-container.
 # Tested: the command as its user, with these settings and folders. Not run: a container engine.
 name: flyball
 services:

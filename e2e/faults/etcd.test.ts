@@ -1,4 +1,4 @@
-// The chart's etcd is upgraded, loses a volume, and loses all data, as docs/backup.md describes. Each test builds on
+// The chart's etcd is upgraded, loses a volume, and loses all data, as docs/kubernetes/production.md#backup-and-restore describes. Each test builds on
 // the previous ones.
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -75,7 +75,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   });
 
   it('gets the new image on request', async () => {
-    await flyball.follow('docs/backup.md#an-etcd-without-a-volume', { MEMBERS: '1' });
+    await flyball.follow('docs/kubernetes/production.md#upgrade-an-etcd-without-a-volume', { MEMBERS: '1' });
     const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
     expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
     await helm('uninstall', 'flyball', '--wait');
@@ -95,7 +95,7 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
   it('replaces a member that has lost its volume, and loses nothing', async () => {
     await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
     const record = await verify();
-    expect(await flyball.follow('docs/backup.md#a-member-has-lost-its-volume')).toContain('was replaced');
+    expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain('was replaced');
     // Now the new one is needed for a majority.
     await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
     await expect.poll(verify, { timeout: 120_000 }).toBe(record);
@@ -103,10 +103,10 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
 
   it('is restored from a backup: agents go on without a restart', async () => {
     const before = await agents();
-    await flyball.follow('docs/backup.md#save', FILE);
+    await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
     await applyPolicy('lost');
-    await flyball.follow('docs/backup.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
-    expect(await flyball.follow('docs/backup.md#restore', FILE)).toContain('with 1 gap');
+    await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
+    expect(await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE)).toContain('with 1 gap');
     await applyPolicy('after');
     const revision = ['get', 'frlp', 'code-review', '-n', 'agents', '-o', 'jsonpath={.status.revision}'];
     await expect.poll(() => flyball.kubectl(...revision), { timeout: 60_000 }).toMatch(/^\d{12}$/);

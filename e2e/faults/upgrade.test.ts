@@ -83,7 +83,7 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
   ];
 
   const seen = await agents.during(async () => {
-    await flyball.follow('docs/operating.md#upgrade', { TAG: '0.1.0' });
+    await flyball.follow('docs/kubernetes/production.md#upgrade', { TAG: '0.1.0' });
     await agents.recover(60_000);
   });
 

@@ -32,7 +32,7 @@ export type Events = {
 
 /**
  * A lowered limit is enforced at most this long after every sidecar has received it:
- * docs/distributed.md#what-holds-when.
+ * docs/kubernetes/guarantees.md#outages.
  */
 const LOWERING_MS = 1_500;
 

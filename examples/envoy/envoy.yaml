@@ -1,4 +1,4 @@
-# An Envoy on 127.0.0.1:10000 that asks Flyball about each request to a service on 127.0.0.1:8080. See docs/envoy.md.
+# An Envoy on 127.0.0.1:10000 that asks Flyball about each request to a service on 127.0.0.1:8080. See docs/guides/your-own-code.md#use-flyball-from-envoy.
 #
 #   flyball serve --policies examples/policies --grpc-port 15581
 #   envoy --config-path examples/envoy/envoy.yaml

@@ -129,7 +129,7 @@ groups:
       summary: 'The etcd {{ $labels.pod }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once it is full, policies and budgets cannot be written.
       runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
-# Slow growth of usage across all sidecars: docs/runaways.md.
+# Slow growth of usage across all sidecars: docs/guides/stops-and-runaways.md#detect-runaways.
 - name: flyball-creep
   interval: 15m
   rules:

@@ -43,11 +43,11 @@ podLabels: {}
 # PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
 priorityClassName: ''
 
-# How much of a budget sidecars hold: see docs/distributed.md. by-use: each at most an hour of its own use, or five
+# How much of a budget sidecars hold: see docs/kubernetes/guarantees.md. by-use: each at most an hour of its own use, or five
 # calls. large: together a quarter of what is left. [by-use|large]
 budgetShares: by-use
 
-# Extra environment variables for the control plane: see docs/settings.md. [env]
+# Extra environment variables for the control plane: see docs/reference/command-line.md#settings. [env]
 extraEnv: []
 
 serviceAccount:
@@ -63,7 +63,7 @@ serviceAccount:
 sidecar:
   # CPU request. [quantity]
   cpu: 50m
-  # CPU limit. By default a sidecar gets one only if every container of the pod has one: see docs/resources.md. [limit]
+  # CPU limit. By default a sidecar gets one only if every container of the pod has one: see docs/kubernetes/install.md#cpu-and-memory-of-sidecars. [limit]
   cpuLimit: ''
   # Memory request. [quantity]
   memory: 128Mi
@@ -71,18 +71,18 @@ sidecar:
   memoryLimit: 512Mi
   # User id of the sidecar. No container of an agent should use it. [1..2147483647]
   uid: 15580
-  # What is captured in pods without the annotation flyball.dev/capture: see docs/capture.md. In a file, write 'off'
+  # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture. In a file, write 'off'
   # in quotes. [off|hooks|all]
   capture: 'off'
-  # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/prices.md.
+  # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/guides/limits-and-budgets.md#prices.
   prices: ''
-  # Where one operator fetches new list prices for all sidecars, once a day: see docs/prices.md. By default nothing is
+  # Where one operator fetches new list prices for all sidecars, once a day: see docs/guides/limits-and-budgets.md#prices. By default nothing is
   # fetched.
   pricesUrl: ''
   # How limits in dollars treat a model without a price. newest: charge the price of the newest model of its family.
   # family: of the most expensive one. deny: deny the call. [newest|family|deny]
   unpricedModels: newest
-  # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/identity.md.
+  # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#identity.
   userKeys: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
@@ -94,7 +94,7 @@ sidecar:
   userTokenHeader: ''
 
 # Export of the traces and metrics of sidecars, and the metrics of operators, to an OpenTelemetry collector: see
-# docs/opentelemetry.md.
+# docs/guides/usage-and-web-ui.md#opentelemetry.
 otlp:
   # The collector's URL for OTLP over HTTP, such as http://collector.monitoring:4318. Running pods keep their old value.
   endpoint: ''
@@ -114,13 +114,13 @@ webhook:
   # clusters. [1..65535]
   port: 15594
 
-# The web page, on port 15598 of the Service: see docs/page-access.md.
+# The web page, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
 page:
   # URL at which your Ingress or proxy serves the page, such as https://flyball.example.com. Links begin with it. If it
   # is set, the NetworkPolicy opens the port. [address]
   url: ''
 
-# The webhook for approval requests: see docs/approvals.md.
+# The webhook for approval requests: see docs/guides/tools-and-approvals.md#require-approval.
 approvals:
   # Name of a Secret whose entry `keys` signs requests and answers. If it is set, the Service accepts signed answers on
   # port 15596.
@@ -128,7 +128,7 @@ approvals:
   # URL to which each new approval request is sent. Needs keySecret.
   url: ''
 
-# Notices of budgets, runaways and stops: see docs/notices.md.
+# Notices of budgets, runaways and stops: see docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
 notices:
   # Name of a Secret with the entries `slack` and `alertmanager` (comma-separated URLs) and `keys` (signing keys). Each
   # entry is optional.

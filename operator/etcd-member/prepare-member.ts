@@ -56,7 +56,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
 const NO_RESPONSE =
   'this member of etcd has no data, and waits until the others answer: one of them may have it';
 const NO_MAJORITY =
-  'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/backup.md';
+  'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/kubernetes/production.md#backup-and-restore';
 
 async function hasData(folder: string): Promise<boolean> {
   const names = await readdir(join(folder, 'member/wal')).catch((error: NodeJS.ErrnoException) => {

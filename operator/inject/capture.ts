@@ -1,4 +1,4 @@
-// What leads the calls that ignore the base URLs to the sidecar (docs/capture.md#in-a-pod): variables in each
+// What leads the calls that ignore the base URLs to the sidecar (docs/guides/agents-and-providers.md#capture-in-a-pod): variables in each
 // container, and a volume that the sidecar fills before they start.
 
 import {

@@ -45,7 +45,7 @@ export const INJECTION_SETTINGS = {
     flag: '--sidecar-cpu-limit',
     env: 'FLYBALL_SIDECAR_CPU_LIMIT',
     parser: quantity(),
-    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/resources.md.',
+    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/kubernetes/install.md#cpu-and-memory-of-sidecars.',
   },
   memory: {
     flag: '--sidecar-memory',
@@ -66,13 +66,13 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_CAPTURE',
     parser: oneOf(['off', 'hooks', 'all'] as const),
     default: 'off',
-    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/capture.md.',
+    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture.',
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',
     env: 'FLYBALL_SIDECAR_OTLP_ENDPOINT',
-    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/opentelemetry.md.',
+    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/guides/usage-and-web-ui.md#opentelemetry.',
   },
   otlpSignals: {
     ...OTLP_SETTINGS.otlpSignals,

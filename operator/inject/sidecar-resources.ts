@@ -1,6 +1,6 @@
 // Fits the sidecar's CPU and memory to its pod and namespace, as close to the configured values as possible. A pod that
 // the API server admits without the sidecar is admitted with it, and a Guaranteed pod stays Guaranteed.
-// docs/resources.md has the rules.
+// docs/kubernetes/install.md#cpu-and-memory-of-sidecars has the rules.
 
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';

@@ -1,4 +1,4 @@
-// The settings for etcd. The settings reader, `--help` and docs/settings.md are generated from this table.
+// The settings for etcd. The settings reader, `--help` and docs/reference/command-line.md#settings are generated from this table.
 
 import { Problem } from '../../runtime/problem.ts';
 import { type SettingParser, secret, string, urls } from '../../runtime/setting-parsers.ts';

@@ -46,7 +46,7 @@ export const OTLP_SETTINGS = {
     flag: '--otlp-endpoint',
     env: 'FLYBALL_OTLP_ENDPOINT',
     parser: collectorUrl(),
-    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/opentelemetry.md.',
+    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/guides/usage-and-web-ui.md#opentelemetry.',
   },
   otlpSignals: {
     flag: '--otlp-signals',

@@ -9,7 +9,7 @@ const SOURCE = join(ROOT, 'page/browser');
 /** In the order of the cascade. */
 const STYLES = ['base', 'header', 'overview', 'tables', 'dialogs'];
 const LICENCES =
-  '/*! Has Preact (c) 2015-present Jason Miller, and Signals (c) 2022-present Preact Team. MIT licence: docs/third-party-licenses.md */';
+  '/*! Has Preact (c) 2015-present Jason Miller, and Signals (c) 2022-present Preact Team. MIT licence: docs/reference/third-party-licenses.md */';
 
 const read = (file: string): string => readFileSync(join(SOURCE, file), 'utf8');
 

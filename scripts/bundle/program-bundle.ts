@@ -108,7 +108,7 @@ function loadedWith(first: readonly string[], context: ChunkingContext): Readonl
   return ids;
 }
 
-/** docs/third-party-licenses.md says where the client of Kubernetes is. */
+/** docs/reference/third-party-licenses.md says where the client of Kubernetes is. */
 function fileNameOf({ moduleIds }: PreRenderedChunk): string {
   const isLibrary = moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'));
   return isLibrary ? 'kubernetes-library.cjs' : '[name].cjs';

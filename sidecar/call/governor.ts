@@ -27,7 +27,7 @@ import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
-/** `supportsShares`: lease shares of shared limits instead of reserving each call (docs/adr/0021-local-shares.md). */
+/** `supportsShares`: lease shares of shared limits instead of reserving each call (docs/project/lease-design.md). */
 export type GovernorBounds = DeciderBounds & { readonly supportsShares?: boolean };
 
 /** What a governor is connected to. `shared` is required if a policy has limits that several sidecars share. */

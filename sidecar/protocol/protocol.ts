@@ -26,7 +26,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  * What a request path means.
  * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
  *   that model.
- * - late: metered too, by an endpoint whose code is loaded on first use. `billing` says for docs/routes.md what is
+ * - late: metered too, by an endpoint whose code is loaded on first use. `billing` says for docs/reference/routes.md what is
  *   charged.
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
  * - report: free, but the answer may report the usage of the background call `id`, in the format of `endpoint`.

@@ -16,9 +16,9 @@
 // 5. Add its name where providers are listed by hand, and then run `make generate`:
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
 //    - `PROVIDER_NAMES` in core/policy/rules/text-rules.ts, which reports a name in the wrong case
-//    - its row in docs/providers.md
+//    - its row in docs/guides/agents-and-providers.md#providers
 //    - its rate limit headers, if it has its own, in sidecar/steps/adaptive/target-answer.ts
-//    - its routes in scripts/sdk-routes.ts, for docs/routes.md
+//    - its routes in scripts/sdk-routes.ts, for docs/reference/routes.md
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
 import { GOOGLE_ENDING, type ProviderAddress } from '../../common/agent-env/base-urls.ts';

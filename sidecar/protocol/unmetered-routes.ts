@@ -1,4 +1,4 @@
-// Why the cost of a paid route cannot be counted, and what to do instead. Denials and docs/routes.md quote these.
+// Why the cost of a paid route cannot be counted, and what to do instead. Denials and docs/reference/routes.md quote these.
 
 const BY_REQUESTS = 'limit this agent only in Requests';
 

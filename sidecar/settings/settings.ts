@@ -1,4 +1,4 @@
-// The settings of a sidecar. The parser, `--help` and docs/settings.md are all made from this table.
+// The settings of a sidecar. The parser, `--help` and docs/reference/command-line.md#settings are all made from this table.
 
 import { CALL_SETTINGS } from '../../common/agent-env/call-settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
@@ -186,7 +186,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_FORWARD_PROXY',
     parser: boolean(),
     default: 'false',
-    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/forward-proxy.md.',
+    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/guides/tools-and-approvals.md#forward-proxy.',
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',
@@ -197,7 +197,7 @@ export const SIDECAR_SETTINGS = {
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
     parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
-    doc: 'Set by injection: for each provider address, the file with the key that replaces the placeholder. See docs/provider-keys.md.',
+    doc: 'Set by injection: for each provider address, the file with the key that replaces the placeholder. See docs/kubernetes/security.md#provider-keys.',
   },
   podCas: {
     env: 'FLYBALL_POD_CAS',
@@ -218,13 +218,13 @@ export const SIDECAR_SETTINGS = {
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',
     parser: oneOf(['hooks', 'all'] as const),
-    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/capture.md.',
+    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/guides/agents-and-providers.md#capture.',
   },
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/tasks.md.',
+    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/guides/your-own-code.md#run-a-long-tool-as-a-task.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',
@@ -236,7 +236,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--prices',
     env: 'FLYBALL_PRICES',
     parser: string('FILE'),
-    doc: 'A JSON price table that replaces or extends the built-in prices. See docs/prices.md. `flyball prices` prints the table in use.',
+    doc: 'A JSON price table that replaces or extends the built-in prices. See docs/guides/limits-and-budgets.md#prices. `flyball prices` prints the table in use.',
   },
   ...PRICE_SETTINGS,
   unpricedModels: {

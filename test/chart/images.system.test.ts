@@ -44,7 +44,7 @@ async function startRegistry() {
 }
 
 it('the doctor and the manual install with the same command', () => {
-  expect(scriptOf('docs/kubernetes.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
+  expect(scriptOf('docs/kubernetes/install.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
 });
 
 it('the manual pushes the images that its installation pulls', { timeout: 600_000 }, async () => {
@@ -63,7 +63,7 @@ it('the manual pushes the images that its installation pulls', { timeout: 600_00
 
   const places = { REGISTRY: `${address}/mine`, ETCD_SOURCE: `${address}/published/etcd` };
   await shell(
-    scriptOf('docs/kubernetes.md#the-images', { 'make ': 'make -o node_modules/.installed ', ...places }),
+    scriptOf('docs/kubernetes/install.md#the-images', { 'make ': 'make -o node_modules/.installed ', ...places }),
   );
 
   const chart = render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', places.REGISTRY) ?? '');

@@ -20,7 +20,7 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
 
 /** From a clone of the last commit, in which nothing is built yet. */
 function fromGit(project: string): Promise<unknown> {
-  const script = scriptOf('docs/first-steps.md#install', { REPOSITORY: `file://${ROOT}` });
+  const script = scriptOf('docs/start/quick-start.md#install', { REPOSITORY: `file://${ROOT}` });
   return promisify(execFile)('sh', ['-ec', script], { cwd: project, timeout: INSTALL_TIMEOUT_MS });
 }
 

@@ -28,7 +28,7 @@ describe('the file of the plugin', { timeout: 600_000 }, () => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     symlinkSync(join(findPrograms(), 'kubectl'), folder.pathOf('kubectl'));
-    const script = scriptOf('docs/kubectl.md#install', {
+    const script = scriptOf('docs/kubernetes/install.md#the-kubectl-plugin', {
       FOLDER: folder.path,
       make: 'make -o node_modules/.installed',
     });

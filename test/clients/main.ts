@@ -1,4 +1,4 @@
-// `make clients`: real packages under `flyball run`. Writes what was seen into the three results.json, for docs/signals.md. CLIENT runs
+// `make clients`: real packages under `flyball run`. Writes what was seen into the three results.json, for docs/reference/errors.md. CLIENT runs
 // those whose names begin so, TABLE (limits, tools, capture) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// The commands of docs/files.md.
+// The commands of docs/reference/files.md.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -32,11 +32,11 @@ function run(script: string): string {
 }
 
 it('the commands that check policies find them valid', () => {
-  expect(run(scriptOf('docs/files.md#check-policy-files'))).toMatch(
+  expect(run(scriptOf('docs/reference/files.md#check-policy-files'))).toMatch(
     /<stdin>: 1 policy.*\n(?:.*\n)*policies\/, more\/: 2 policies.*\n\{\n {2}"valid": true/,
   );
 });
 
 it('the commands that read a log find the call in its compressed part', () => {
-  expect(run(scriptOf('docs/files.md#decision-logs', { ID }))).toMatch(/from 1 calls.*ended ok/s);
+  expect(run(scriptOf('docs/reference/files.md#decision-logs', { ID }))).toMatch(/from 1 calls.*ended ok/s);
 });

@@ -1,4 +1,4 @@
-// The commands of docs/first-steps.md, docs/doctor.md and docs/import.md. test/cli/pack.system.test.ts runs the installation.
+// The commands of docs/start/quick-start.md, docs/reference/command-line.md#doctor-checks and docs/reference/files.md#what-import-maps. test/cli/pack.system.test.ts runs the installation.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -19,16 +19,16 @@ function run(folder: Folder, script: string) {
 }
 
 it('a new user gets from init to a first denial', async () => {
-  const start = scriptOf('docs/first-steps.md#start-a-mock-provider', { 4010: '0' });
+  const start = scriptOf('docs/start/quick-start.md#start-a-mock-provider', { 4010: '0' });
   const mock = startFlyball(['-c', `exec ${start}`], { file: 'sh', env: { PATH } });
   onTestFinished(() => void mock.process.kill());
   const port = /:(\d+)/.exec(await mock.printed('meter:'))?.[1] ?? '';
   const steps = [
-    scriptOf('docs/first-steps.md#write-a-policy'),
-    scriptOf('docs/first-steps.md#write-an-agent'),
-    scriptOf('docs/first-steps.md#run-it', { 4010: port }),
-    scriptOf('docs/first-steps.md#see-what-was-spent'),
-    scriptOf('docs/doctor.md#run-it'),
+    scriptOf('docs/start/quick-start.md#write-a-policy'),
+    scriptOf('docs/start/quick-start.md#write-an-agent'),
+    scriptOf('docs/start/quick-start.md#run-it', { 4010: port }),
+    scriptOf('docs/start/quick-start.md#see-what-was-spent'),
+    scriptOf('docs/start/quick-start.md#check-this-machine'),
   ];
   const { stdout, stderr } = await run(folderOf(), steps.join(''));
   expect(stdout).toMatch(
@@ -41,7 +41,7 @@ it('a new user gets from init to a first denial', async () => {
 it("LiteLLM's prices are written to a table that flyball reads", async () => {
   const model = '{model_name: house, rpm: 1, input_cost_per_token: 2e-6, output_cost_per_token: 6e-6}';
   const folder = folderOf({ 'config.yaml': `model_list: [${model}]` });
-  const script = `mkdir policies\n${scriptOf('docs/import.md#prices')}flyball prices house --prices prices.json`;
+  const script = `mkdir policies\n${scriptOf('docs/reference/files.md#litellms-prices')}flyball prices house --prices prices.json`;
   expect((await run(folder, script)).stdout).toMatch(/2\.00.*6\.00/s);
 });
 
@@ -49,6 +49,6 @@ it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes che
   const folder = folderOf({
     'config.yaml': readFileSync(new URL(`../cli/import/${name}-config.yaml`, import.meta.url)),
   });
-  const { stdout } = await run(folder, scriptOf('docs/import.md#import-a-file'));
+  const { stdout } = await run(folder, scriptOf('docs/guides/limits-and-budgets.md#import-from-litellm-or-openclaw'));
   expect(stdout).toMatch(/^(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/);
 });

@@ -31,7 +31,7 @@ it(`${INDEX} links to each page, and to the folder of ADRs`, () => {
   const wanted = PAGES.filter((page) => page.startsWith('docs/') && page !== INDEX).map((page) =>
     page.startsWith('docs/adr/') ? 'docs/adr' : page,
   );
-  expect(wanted).toContain('docs/concepts.md');
+  expect(wanted).toContain('docs/start/concepts.md');
   expect(wanted.filter((page) => !linked.has(page))).toEqual([]);
 });
 

@@ -1,4 +1,4 @@
-// One word for each idea: pages and comments use the words of docs/concepts.md. Values for programs stand in backticks.
+// One word for each idea: pages and comments use the words of docs/start/concepts.md. Values for programs stand in backticks.
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 const ROOT = join(import.meta.dirname, '../..');
 
 /** This page quotes the old wording. */
-const COMPATIBILITY = 'docs/compatibility.md';
+const COMPATIBILITY = 'docs/reference/compatibility.md';
 
 const LINES = globSync(
   [

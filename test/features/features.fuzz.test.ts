@@ -1,4 +1,4 @@
-// Features that meet: random scenarios on a whole sidecar. See docs/testing.md.
+// Features that meet: random scenarios on a whole sidecar. See CONTRIBUTING.md.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

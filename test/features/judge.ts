@@ -241,7 +241,7 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
     // An approval that is on its way back cannot reach a control plane that is lost.
     if (hasLeft || story.has(['control-lost'], 0, at)) continue;
     const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
-    // docs/approvals.md: an approval is consumed while a later call of an answer waits, or an equal call of a request.
+    // docs/guides/tools-and-approvals.md#require-approval: an approval is consumed while a later call of an answer waits, or an equal call of a request.
     const isConsumed = ({ call }: Trip) =>
       call.uses.filter((use) => isModelCall(call) || isAbout(subject, call, use)).length > 1;
     if (own.some(isConsumed)) continue;
@@ -286,7 +286,7 @@ function isExceeded(story: Story, passes: Pass[], name: string, limit: Limit): b
       !(limit.max !== undefined && isOver(pass)) &&
       story.rules(pass.trip.at, moment.at).every(isSame),
   );
-  // docs/mcp.md: the calls of a batch are counted while it is held, and leave together.
+  // docs/guides/tools-and-approvals.md#mcp-servers: the calls of a batch are counted while it is held, and leave together.
   const countedMs = (pass: Pass) => (nounOf(pass.trip.call) === 'batch' ? pass.trip : pass.moment).atMs;
   return counted.some(
     (_, at) =>
@@ -326,7 +326,7 @@ function* unendedCalls(story: Story): Generator<Violation> {
 
 // 2. No call waits longer than promised. Each gets one answer and one settlement.
 
-/** The longest wait of a request, or of the tool calls in its answer: docs/priorities.md, approvals.md, runaways.md. */
+/** The longest wait of a request, or of the tool calls in its answer: docs/guides/limits-and-budgets.md#priorities-and-fair-shares, approvals.md, runaways.md. */
 function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   if (call.via === 'mcp') return 15_000;
   const limits = all.flatMap((rules) => [...limitsOf(rules).values()]);
@@ -357,7 +357,7 @@ function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation
   const forRequest = !isAnswer || isWithheld(trip) ? promisedMs(call, all, false) : 0;
   const mostMs = forRequest + (isAnswer ? promisedMs(call, all, true) : 0);
   const heldMs = end.atMs - start.atMs;
-  // docs/distributed.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
+  // docs/kubernetes/guarantees.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
   const ownerMs = story.has(['control-lost'], 0, end.at) ? 2_000 : 0;
   if (heldMs > mostMs + ownerMs + POLL_MS)
     yield found(

@@ -107,7 +107,7 @@ export type Scenario = {
   steps: (Action & { afterMs?: number })[];
 };
 
-/** The object `flyball` of docs/signals.md. */
+/** The object `flyball` of docs/reference/errors.md. */
 export type Denial = {
   class: string;
   reason: string;
@@ -148,7 +148,7 @@ export type Fact =
 
 export type Seen = Fact & { atMs: number };
 
-/** A line of docs/decision-log.md. */
+/** A line of docs/reference/decision-log.md. */
 export type LogLine = Record<'event' | 'id' | 'outcome' | 'reason' | 'kind' | 'tool' | 'agent', string> &
   Record<'ts' | 'outputTokens' | 'inputTokens', number> & { estimated?: boolean; fromModel?: boolean };
 

@@ -34,7 +34,7 @@ import {
 import { Upstream } from './upstream.ts';
 import { drive, sleep } from './virtual-time.ts';
 
-/** docs/stops.md: a change takes effect within a second. */
+/** docs/guides/stops-and-runaways.md: a change takes effect within a second. */
 const SPREAD_MS = 1_000;
 /** Longer than a sidecar waits before it connects again. */
 const RECONNECT_MS = 40_000;

@@ -1,4 +1,4 @@
-// A project outside the checkout that has installed both clients as docs/clients.md says, and programs that use them.
+// A project outside the checkout that has installed both clients as docs/guides/your-own-code.md#limit-a-function says, and programs that use them.
 
 import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -71,7 +71,7 @@ export class Project {
     cpSync(join(ROOT, 'clients'), this.folder.pathOf('source/clients'), { recursive: true });
     this.folder.write('source/package.json', JSON.stringify({ name, version, files }));
     await this.shell('tar -xzf "$(npm pack --silent ./source)"');
-    await this.shell(scriptOf('docs/clients.md#install'), { FLYBALL: this.folder.pathOf('package') });
+    await this.shell(scriptOf('docs/guides/your-own-code.md#install-a-client'), { FLYBALL: this.folder.pathOf('package') });
   }
 
   /** Runs a script in the project. Rejects if one of its commands fails. */

@@ -301,7 +301,7 @@ describe('Python', () => {
   });
 });
 
-describe('docs/clients.md', () => {
+describe('docs/guides/your-own-code.md#limit-a-function', () => {
   const page = readFileSync(join(ROOT, 'docs/guides/your-own-code.md'), 'utf8');
   beforeAll(() => {
     for (const [, text = '', name = ''] of page.matchAll(/^```\w+\n((?:#|\/\/) (\S+)\n[\s\S]*?)^```$/gm))
@@ -309,7 +309,7 @@ describe('docs/clients.md', () => {
   });
 
   it('the first example prints what the page says, under `flyball run`', async () => {
-    const { out } = await project.shell(scriptOf('docs/clients.md#use'), {
+    const { out } = await project.shell(scriptOf('docs/guides/your-own-code.md#wrap-a-function'), {
       FLYBALL_PORT: '0',
       FLYBALL_HEALTH_PORT: '0',
     });
@@ -343,7 +343,7 @@ describe('docs/clients.md', () => {
 
   it('pip installs and packs the client from a git URL', async () => {
     const site = project.folder.pathOf('from-git');
-    const script = scriptOf('docs/clients.md#without-a-checkout', {
+    const script = scriptOf('docs/guides/your-own-code.md#install-without-a-checkout', {
       REPOSITORY: `file://${project.folder.pathOf('package')}`,
     });
     const commit =

@@ -1,4 +1,4 @@
-// Both ends of an A2A message on the official SDK, written as docs/a2a.md says. For each message the researcher calls
+// Both ends of an A2A message on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a says. For each message the researcher calls
 // its model until it is denied, and replies with the denial.
 
 import { randomUUID } from 'node:crypto';

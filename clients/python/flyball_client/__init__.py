@@ -1,4 +1,4 @@
-"""Puts tools that make no HTTP call under the limits of a Flyball sidecar. See docs/clients.md of Flyball."""
+"""Puts tools that make no HTTP call under the limits of a Flyball sidecar. See docs/guides/your-own-code.md#limit-a-function of Flyball."""
 
 from ._denied import DeniedError
 from ._limited import limited

@@ -1,4 +1,4 @@
-// Serves the sidecars of a crowded bucket in rounds (docs/adr/0028-turns.md). The owner sends each sidecar the time
+// Serves the sidecars of a crowded bucket in rounds (docs/project/lease-design.md). The owner sends each sidecar the time
 // when the bucket will have refilled for it. So it gets one or two reports a second from each, not one per call.
 // Invariant: rounds only delay requests and leases, each wait by MOST_DENIED_MS at most. They add no units.
 

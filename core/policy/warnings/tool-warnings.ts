@@ -6,7 +6,7 @@ import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
 
 /** The page that explains what to do about tools that are not covered. */
-export const TOOLS_PAGE = 'docs/tools.md#which-tools-are-covered';
+export const TOOLS_PAGE = 'docs/guides/tools-and-approvals.md#which-tools-are-covered';
 
 /** One warning for each rule that leaves out tools inside the agent, or has no effect. */
 export function warnAboutTools(policy: Policy): string[] {

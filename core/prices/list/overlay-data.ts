@@ -1,5 +1,5 @@
 // Written by `make prices` from litellm 1.115.1 (Copyright (c) Berri AI),
-// under the MIT licence, whose text is in docs/third-party-licenses.md.
+// under the MIT licence, whose text is in docs/reference/third-party-licenses.md.
 
 /** By the id of a list, its `Overlay` as JSON text. */
 export const OVERLAYS: Readonly<Record<string, () => string>> = {

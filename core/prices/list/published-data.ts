@@ -1,5 +1,5 @@
 // Written by `make prices` from genai-prices 0.4.1 (Copyright (c) Pydantic Services Inc.),
-// under the MIT licence, whose text is in docs/third-party-licenses.md.
+// under the MIT licence, whose text is in docs/reference/third-party-licenses.md.
 
 /** By id, a `PublishedProvider` as JSON text, so that only those in use take memory. */
 export const PUBLISHED: Readonly<Record<string, () => string>> = {

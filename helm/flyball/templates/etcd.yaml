@@ -30,7 +30,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict }}
 {{- $members := dig "spec" "replicas" .Values.etcd.replicas $running | int }}
 {{- if ne $members (int .Values.etcd.replicas) }}
-{{- fail (printf "etcd.replicas: etcd has %d member(s), and the chart cannot change that: see docs/operating.md#high-availability" $members) }}
+{{- fail (printf "etcd.replicas: etcd has %d member(s), and the chart cannot change that: see docs/kubernetes/production.md#high-availability" $members) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -3,7 +3,7 @@
 /** In PEM. `key` is that of `cert`. */
 export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
 
-/** Which calls that ignore the base URLs are captured: see docs/capture.md. */
+/** Which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
 export type CaptureWish = {
   readonly mode: 'hooks' | 'all';
   /** Resolves to the certificates for these DNS names. */

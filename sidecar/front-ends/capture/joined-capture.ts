@@ -45,7 +45,7 @@ const MAX_NAMED_HOSTS = 100;
 const NOT_SERVED =
   'calls to this host are not governed, because the joined sidecar has no upstream there: give flyball serve --upstream NAME=API+URL';
 const SIGNED =
-  "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/bedrock.md";
+  "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/guides/agents-and-providers.md#amazon-bedrock";
 
 /** Like `openCapture`. Throws a Problem (INVALID) if the URL of the user's proxy cannot be read. */
 export async function openJoinedCapture(

@@ -1,4 +1,4 @@
-// Starts to capture the calls that ignore the base URLs (docs/capture.md).
+// Starts to capture the calls that ignore the base URLs (docs/guides/agents-and-providers.md#capture).
 
 import { providerOf } from '../../../common/agent-env/base-urls.ts';
 import type { Clock } from '../../../runtime/clock.ts';

@@ -1,4 +1,4 @@
-// Captures the calls of a pod (docs/capture.md#in-a-pod). Its agents keep running when the sidecar restarts, and hold the
+// Captures the calls of a pod (docs/guides/agents-and-providers.md#capture-in-a-pod). Its agents keep running when the sidecar restarts, and hold the
 // port and the CA in memory. So the port is fixed, and the certificates are saved where only the sidecar can read them.
 
 import { X509Certificate } from 'node:crypto';

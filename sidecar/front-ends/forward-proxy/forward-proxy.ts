@@ -1,4 +1,4 @@
-// The forward proxy (docs/forward-proxy.md): the requests on the HTTP port that name another host. Plain HTTP becomes
+// The forward proxy (docs/guides/tools-and-approvals.md#forward-proxy): the requests on the HTTP port that name another host. Plain HTTP becomes
 // an ordinary exchange with that host as its upstream. All else is a tunnel.
 
 import type { Denial } from '../../../core/denial/denial.ts';

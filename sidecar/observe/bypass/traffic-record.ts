@@ -41,8 +41,8 @@ export type Callers = {
 };
 
 const WARNINGS = {
-  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment, or use the annotation flyball.dev/capture (docs/past-sidecar.md)',
-  hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/past-sidecar.md)',
+  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment, or use the annotation flyball.dev/capture (docs/kubernetes/security.md#bypass-detection)',
+  hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/kubernetes/security.md#bypass-detection)',
 };
 
 /** The sightings of one pod. It logs when a sighting begins and when it expires. */

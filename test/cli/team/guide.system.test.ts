@@ -1,4 +1,4 @@
-// Runs docs/team-server.md and the files of deploy/, as root in namespaces that have their own /etc and loopback alone.
+// Runs docs/guides/team-server.md and the files of deploy/, as root in namespaces that have their own /etc and loopback alone.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -50,9 +50,9 @@ until curl -so /dev/null $OPENAI_BASE_URL/models; do sleep 0.05; done
 const UNDER_LOAD = `flyball run -- sh -c 'for each in 1 2 3; do python agent.py on & all="$all $!"; done
   for each in $all; do wait $each || exit 1; done' & load=$!
 for round in 1 2 3; do more_calls; until [ -s /var/log/flyball/decisions.jsonl ]; do more_calls; done
-${scriptOf('docs/team-server.md#rotate-the-log')} done
+${scriptOf('docs/guides/team-server.md#rotate-the-log')} done
 more_calls
-${scriptOf('docs/team-server.md#restart')}
+${scriptOf('docs/guides/team-server.md#restart')}
 more_calls; touch enough; wait $load
 `;
 
@@ -86,20 +86,20 @@ it('the guide leads to a server that loses no call and no line, as a service and
   onTestFinished(folder.remove);
   const script = [
     MACHINE,
-    scriptOf('docs/team-server.md#install', { PACKAGE: './flyball.tgz' }),
+    scriptOf('docs/guides/team-server.md#install', { PACKAGE: './flyball.tgz' }),
     NODE,
-    scriptOf('docs/team-server.md#make-the-certificate'),
-    scriptOf('docs/team-server.md#give-tokens'),
-    scriptOf('docs/team-server.md#start'),
+    scriptOf('docs/guides/team-server.md#make-the-certificate'),
+    scriptOf('docs/guides/team-server.md#give-tokens'),
+    scriptOf('docs/guides/team-server.md#start'),
     'stat -c "runs as %U" /proc/$(cat /run/flyball.pid)\n',
-    scriptOf('docs/team-server.md#join'),
-    scriptOf('docs/team-server.md#see-your-limits'),
+    scriptOf('docs/guides/team-server.md#join'),
+    scriptOf('docs/guides/team-server.md#see-your-limits'),
     UNDER_LOAD,
-    scriptOf('docs/team-server.md#watch-and-stop'),
-    scriptOf('docs/team-server.md#revoke'),
+    scriptOf('docs/guides/team-server.md#watch-and-stop'),
+    scriptOf('docs/guides/team-server.md#revoke'),
     // The first run that fails may be one that the revocation broke off.
     'while flyball run -- true; do :; done; ! flyball run -- true; systemctl stop flyball; : > /etc/flyball/revoked\n',
-    scriptOf('docs/team-server.md#in-a-container'),
+    scriptOf('docs/guides/team-server.md#in-a-container'),
     containerScript(),
     'ls /var/log/flyball; zcat -f /var/log/flyball/* > lines',
   ].join('');

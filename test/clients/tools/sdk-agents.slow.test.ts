@@ -193,7 +193,7 @@ describe('with the state lost before the next turn', () => {
 
 describe('with the state lost before the results of the tools', () => {
   const forEachCase = usePlay('delete_*', 'state lost', 'none');
-  /** The provider keeps the call itself, or it stood between signed thinking: docs/model-tools.md. */
+  /** The provider keeps the call itself, or it stood between signed thinking: docs/guides/tools-and-approvals.md#tools-inside-the-agent. */
   const needsCall = /previous_response_id|anthropic.*think remove think/i;
 
   forEachCase('only the allowed calls run, with their arguments', expectOnlyReads);

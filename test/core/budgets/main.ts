@@ -1,4 +1,4 @@
-// `make sim-budgets`: where budgets end that streams share, in mean calls, beside what was asked of them (docs/budgets.md) and beside
+// `make sim-budgets`: where budgets end that streams share, in mean calls, beside what was asked of them (docs/guides/limits-and-budgets.md#budgets) and beside
 // other ways to charge a call before it ends. SEEDS=200 for more of each.
 
 import { type BudgetEnd, type Law, runBudget } from '../decide/budget-run.ts';

@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const SWEEP_MS = 600_000;
 
-/** docs/threat-model.md says where it goes. */
+/** docs/kubernetes/security.md says where it goes. */
 const MOST_BYTES = 160 * 2 ** 20;
 
 it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, {

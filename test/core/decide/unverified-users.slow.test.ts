@@ -15,7 +15,7 @@ const FLOOD = 400_000;
 const CALLS_PER_MS = 20;
 const VERIFIED_USERS = 20;
 
-/** docs/threat-model.md says where it goes. */
+/** docs/kubernetes/security.md says where it goes. */
 const MOST_BYTES = 224 * 2 ** 20;
 
 const RULES: readonly LimitRule[] = [

@@ -8,7 +8,7 @@ import {
   REASON_RULES,
 } from '../../../core/denial/deny-class.ts';
 
-/** The table of docs/signals.md, written a second time. */
+/** The table of docs/reference/errors.md, written a second time. */
 const EXPECTED: Readonly<Record<DenyClass, string>> = {
   THROTTLED: '429 RESOURCE_EXHAUSTED seconds+ms absent',
   DEFERRED: '429 RESOURCE_EXHAUSTED seconds false',

@@ -45,7 +45,7 @@ export function runFaultyWorld(limit: LimitRule, seed: number, meddle?: (world: 
     'owner stopped, or back': () => changeOwner(() => world.stopOwner()),
     restarted: (at) => world.restart(at),
     replaced: (at) => {
-      // What it has spent of a slow rate and not reported is lost with it: docs/distributed.md.
+      // What it has spent of a slow rate and not reported is lost with it: docs/kubernetes/guarantees.md.
       if (limit === FAULTY_LIMITS['a rate whose use is saved'] && (!hasOwner || world.deaf.has(at))) return;
       world.kill(at);
       world.bury(at);

@@ -1,4 +1,4 @@
-// `make sim`: how well sidecars share rates and budgets (docs/distributed.md). Exit code 1 where a limit was exceeded by more than is
+// `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exit code 1 where a limit was exceeded by more than is
 // promised. `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
 
 import { tableLines } from '../../../cli/terminal/table.ts';

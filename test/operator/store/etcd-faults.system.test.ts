@@ -263,7 +263,7 @@ describe('an etcd of one megabyte', () => {
     await until(healthOf(store), (kind) => kind === 'full');
     expect((await store.read('/large/')).entries.length).toBeGreaterThan(5);
 
-    // What docs/audit.md tells an operator to do.
+    // What docs/kubernetes/security.md#audit-record tells an operator to do.
     for (let i = 0; i < keys; i++) await store.write([], [{ kind: 'delete', key: `/large/${i}` }]);
     const now = (await store.read('/')).revision;
     await client.call(TERMS, (etcd3, call) => etcd3.kv.compact({ revision: now, physical: true }, call));

@@ -1,4 +1,4 @@
-// Envoy's rate limit service (docs/envoy.md). Envoy never says when a call ends, so each call is settled at once.
+// Envoy's rate limit service (docs/guides/your-own-code.md#use-flyball-from-envoy). Envoy never says when a call ends, so each call is settled at once.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { durationFromMs } from '@bufbuild/protobuf/wkt';

@@ -16,7 +16,7 @@ const AT_ONCE = 16;
 const VERIFIED_USERS = 20;
 /** In each of both rounds, of the ten that each verified user may make. */
 const VERIFIED_CALLS = 4;
-/** A user and a session, each with its bucket: docs/threat-model.md says how many there can be. */
+/** A user and a session, each with its bucket: docs/kubernetes/security.md says how many there can be. */
 const MAX_GROWTH_BYTES = 2_000;
 
 const POLICIES = policyOf([

@@ -68,7 +68,7 @@ describe('the Node SDK', () => {
     expect(world.sockets.handshakes).toHaveLength(1);
   });
 
-  it('reaches realtime although it forces wss, with the option that docs/websockets.md gives', async () => {
+  it('reaches realtime although it forces wss, with the option that docs/guides/agents-and-providers.md#websockets gives', async () => {
     const world = await startWorld({ policies: POLICIES });
     const client = new OpenAI({ apiKey: 'key', baseURL: world.openaiBaseUrl });
     const { hostname, port } = new URL(client.baseURL);
