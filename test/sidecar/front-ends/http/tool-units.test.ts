@@ -137,13 +137,15 @@ describe('a limit on compute time', () => {
       () => undefined,
     );
     expect(await until(leftSeconds, (left) => left < 600)).toBeLessThanOrEqual(599);
+    const sinceAllowed = createStopwatch();
     const running = await until(leftSeconds, (left) => left < 599);
     expect(600 - running).toBeLessThan(seconds() + 0.01);
+    const ranAtLeast = sinceAllowed();
     leave.abort();
     await answer;
     await untilClear(governed);
     const left = await leftSeconds();
-    expect(left).toBeLessThanOrEqual(running);
+    expect(600 - left).toBeGreaterThan(ranAtLeast - 0.01);
     expect(600 - left).toBeLessThan(seconds() + 0.01);
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });
