@@ -85,20 +85,20 @@ export class ActiveRules {
 
   /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
   get readsToolCallsInAnswers(): boolean {
-    return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools;
+    return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools();
   }
 
   /** Some rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
   get hasToolRules(): boolean {
-    return this.#policies.toolPolicies.hasToolRules || this.#judgesTools;
+    return this.#policies.toolPolicies.hasToolRules || this.#judgesTools();
   }
 
   /** Like `hasToolRules`, without Shadow rules. */
   get hasEnforcedToolRules(): boolean {
-    return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools;
+    return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools();
   }
 
-  get #judgesTools(): boolean {
+  #judgesTools(): boolean {
     return (
       this.hasToolStep ||
       (this.#stops.length > 0 && this.stops.some(({ target }) => target.tool !== undefined))

@@ -158,10 +158,10 @@ export class Admission implements OpenAdmission {
 
   /** Ends the wait of a request that was read under other rules. `wake` then has it read again. */
   withdrawIfOutdated(): void {
-    if (this.#isOutdated) this.#endWait();
+    if (this.#isOutdated()) this.#endWait();
   }
 
-  get #isOutdated(): boolean {
+  #isOutdated(): boolean {
     const { readingFingerprint } = this.#context.governor.active;
     return this.#readingFingerprint !== readingFingerprint && this.#submission?.readAgain !== undefined;
   }
@@ -171,7 +171,7 @@ export class Admission implements OpenAdmission {
     this.#passState = 'passing';
     this.#countWait();
     if (this.#isAbandoned) return this.#leave();
-    if (this.#isOutdated) return this.#readAgain(submission);
+    if (this.#isOutdated()) return this.#readAgain(submission);
     const found = this.#findObjection();
     if (found === undefined) return this.#allow(submission);
     const [run, objection] = found;
@@ -268,7 +268,7 @@ export class Admission implements OpenAdmission {
   #allow(submission: SubmittedCalls): () => void {
     this.#endWait();
     for (const run of this.#runs) run?.decided?.(undefined);
-    const decidingMs = this.#decidingMs;
+    const decidingMs = this.#decidingMs();
     const allowed = this.calls.map((call) => new AllowedCall(this.#context, call, decidingMs));
     const decisionId = allowed[0]?.id ?? this.#context.nextDecisionId();
     this.#close();
@@ -276,7 +276,7 @@ export class Admission implements OpenAdmission {
   }
 
   #deny(submission: SubmittedCalls, denied: PendingCall, denial: Denial): () => void {
-    const decidingMs = this.#decidingMs;
+    const decidingMs = this.#decidingMs();
     for (const run of this.#runs) run?.decided?.(denial);
     const others = this.#giveUp(denied);
     denied.caller.denied(denial.waitMs);
@@ -312,7 +312,7 @@ export class Admission implements OpenAdmission {
     this.calls = NO_CALLS;
   }
 
-  get #decidingMs(): number {
+  #decidingMs(): number {
     const heldMs = this.calls.reduce((sum, { waited }) => sum + waited.heldMs, 0);
     return Math.max(0, performance.now() - this.#startedMs - heldMs);
   }

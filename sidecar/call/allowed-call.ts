@@ -40,7 +40,7 @@ export class AllowedCall {
   /** The decision, as it is recorded. */
   readonly decided: DecidedCall;
   readonly #context: CallContext;
-  readonly #reservations: readonly ReservationId[];
+  readonly #reservations: ReservationId[] = [];
   readonly #hooks: Pick<PendingCall, 'undo' | 'giveBack' | 'onSettled'>;
   readonly #allowedAtMs: number;
   #isRecorded = false;
@@ -71,7 +71,7 @@ export class AllowedCall {
       modelChange,
     };
     this.#context = context;
-    this.#reservations = reservations.map(({ decision }) => decision.reservation);
+    for (const { decision } of reservations) this.#reservations.push(decision.reservation);
     this.#hooks = { undo, giveBack, onSettled };
     this.#allowedAtMs = clock.nowMs();
     this.watched = governor.adaptive.watch(this.call, chain, cost, this.#allowedAtMs);

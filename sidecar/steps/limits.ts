@@ -32,7 +32,7 @@ export function ownLimits(governor: Governor): AdmissionStep {
     call.undo = match?.undo;
     return match === undefined ? request : { ...request, countedBy: match.rules };
   };
-  return { begin: (admission) => new OwnReserving(governor, admission, next) };
+  return { begin: (admission) => new Reserving(governor, admission, next) };
 }
 
 /** No bucket is charged twice for one call. */
@@ -56,22 +56,22 @@ export function payerLimits(governor: Governor): AdmissionStep {
 }
 
 class Reserving implements StepRun {
-  protected readonly governor: Governor;
-  protected readonly admission: OpenAdmission;
+  readonly #governor: Governor;
+  readonly #admission: OpenAdmission;
   readonly #next: NextRequest;
   #held: { readonly call: PendingCall; readonly hold: Hold } | undefined;
   /** The denial that has ended a hold, until the next pass takes it. */
   #denied: Objection | undefined;
 
   constructor(governor: Governor, admission: OpenAdmission, next: NextRequest) {
-    this.governor = governor;
-    this.admission = admission;
+    this.#governor = governor;
+    this.#admission = admission;
     this.#next = next;
   }
 
   judge(): Objection | undefined {
-    const { revision } = this.governor.active.policies;
-    const { calls } = this.admission;
+    const { revision } = this.#governor.active.policies;
+    const { calls } = this.#admission;
     // The governor judges a held call by new limits, but not one that it has allowed.
     for (const { reservations } of calls)
       if ((reservations[0]?.revision ?? revision) !== revision) return { kind: 'changed' };
@@ -88,16 +88,25 @@ class Reserving implements StepRun {
     if (held !== undefined) held.call.waited = addWaits(held.call.waited, held.hold.giveUp());
   }
 
+  /** A tool call in a model's answer is not counted again when the agent makes it. */
+  decided(denial: Denial | undefined): void {
+    if (denial !== undefined) return;
+    for (const call of this.#admission.calls) {
+      const rules = call.reservations[0]?.decision.chain.rules ?? [];
+      call.undo ??= this.#governor.countedCalls.remember(call.request.call, rules);
+    }
+  }
+
   #reserveAll(call: PendingCall): void {
     while (this.#held === undefined && this.#denied === undefined) {
       const next = this.#next(call);
       if (next === undefined) return;
       const request = this.#toDecideRequest(next, call);
-      const decision = this.governor.decide(request, (later, waited) => {
+      const decision = this.#governor.decide(request, (later, waited) => {
         this.#held = undefined;
         call.waited = addWaits(call.waited, waited);
         this.#take(call, request, later);
-        this.admission.wake();
+        this.#admission.wake();
       });
       if ('kind' in decision) this.#take(call, request, decision);
       else this.#held = { call, hold: decision };
@@ -105,7 +114,7 @@ class Reserving implements StepRun {
   }
 
   #toDecideRequest(request: CallRequest, { caller }: PendingCall): DecideRequest {
-    const { deadline } = this.admission;
+    const { deadline } = this.#admission;
     return {
       ...request,
       maxHoldMs: deadline.leftOf(request.maxHoldMs, request),
@@ -117,22 +126,11 @@ class Reserving implements StepRun {
 
   #take(call: PendingCall, request: DecideRequest, decision: FinalDecision): void {
     if (decision.kind === 'allow') {
-      call.reservations.push({ decision, request, revision: this.governor.active.policies.revision });
+      call.reservations.push({ decision, request, revision: this.#governor.active.policies.revision });
       return;
     }
     const isOfPayer = call.reservations.length > 0;
     const denial = isOfPayer ? toPayerDenial(decision.denial) : decision.denial;
     this.#denied = { kind: 'deny', call, denial };
-  }
-}
-
-class OwnReserving extends Reserving {
-  /** A tool call in a model's answer is not counted again when the agent makes it. */
-  decided(denial: Denial | undefined): void {
-    if (denial !== undefined) return;
-    for (const call of this.admission.calls) {
-      const rules = call.reservations[0]?.decision.chain.rules ?? [];
-      call.undo ??= this.governor.countedCalls.remember(call.request.call, rules);
-    }
   }
 }

@@ -121,22 +121,17 @@ export class ProxiedRequest {
   meter(facts: CallFacts, read: ReadRequest): MeteredRequest {
     const { facts: request, job } = read;
     const isUnreadable = read.isUnreadable === true || this.upstream.whyUnmetered !== undefined;
-    const { meter, tools } = this.#context;
-    const { service, isRegional, seller } = this.upstream;
     this.caller.recognize(request);
     const [name] = facts.tools;
-    const metered =
-      facts.kind === 'LLM'
-        ? meter.open(withTier(this, facts), { isRegional, ...request, seller }, this.caller.agent)
-        : undefined;
-    const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
+    const metered = facts.kind === 'LLM' ? this.#meterModel(facts, request) : undefined;
+    const tool = name === undefined ? undefined : this.#context.tools.open(this.target.upstream, name);
     const timed = this.#timeOf(facts, isUnreadable);
     const untimed =
       toolCostOf(tool, facts) ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const cost = withComputeTime(untimed, timed?.cost);
     const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
     const unread = this.#unreadCost(facts, isUnreadable);
-    const hold = this.toolMessage?.hold ?? holdOf(service, this.headers.single);
+    const hold = this.toolMessage?.hold ?? holdOf(this.upstream.service, this.headers.single);
     return {
       request: {
         call: withGuessMarked(call, metered),
@@ -165,6 +160,12 @@ export class ProxiedRequest {
         reported: facts.reported,
       },
     };
+  }
+
+  #meterModel(facts: CallFacts, request: ReadRequest['facts']): MeteredModelCall {
+    const { isRegional, seller } = this.upstream;
+    const sent = { ...request, isRegional: request.isRegional ?? isRegional, seller };
+    return this.#context.meter.open(withTier(this, facts), sent, this.caller.agent);
   }
 
   /** Undefined unless the call may run a model on the user's own machines. */

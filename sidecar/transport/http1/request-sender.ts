@@ -44,7 +44,7 @@ export class RequestSender {
 
   /** The upstream is ready for more of the body, but the client has not sent it yet. */
   get waitsForCaller(): boolean {
-    return this.#body instanceof IncomingBody && this.#mayWrite;
+    return this.#body instanceof IncomingBody && this.#mayWrite();
   }
 
   /** The whole request is written, and another may follow it. */
@@ -54,7 +54,7 @@ export class RequestSender {
 
   /** Writes the available part of the body, unless the upstream applies backpressure. */
   send(): void {
-    if (!this.#mayWrite) return;
+    if (!this.#mayWrite()) return;
     const body = this.#body;
     if (body instanceof IncomingBody) this.#write(body.take(), body.isComplete);
     else if (body.length === 1 && (body[0]?.length ?? 0) <= SLICE_BYTES)
@@ -62,7 +62,7 @@ export class RequestSender {
     else this.#writeSlice(body);
   }
 
-  get #mayWrite(): boolean {
+  #mayWrite(): boolean {
     return !this.#hasEnded && !this.#waitsForTurn && !this.#socket.writableNeedDrain;
   }
 
