@@ -73,10 +73,11 @@ test-model: build model-servers ## run the tests on a real Ollama and llama-serv
 	vitest run --project model
 
 .PHONY: check
-check: build ## check types, module boundaries, style, protobuf contracts, dead code, generated files
+check: build ## check types, module boundaries, style, words, protobuf contracts, dead code, generated files
 	tsc -b
 	biome ci --colors=off .
 	buf lint
+	$(NODE) scripts/lint-words.ts
 	knip
 	$(MAKE) --no-print-directory generated
 

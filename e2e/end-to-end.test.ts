@@ -49,7 +49,10 @@ describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
     // The node has the images under the names that the chart has by default.
     const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
-    await flyball.follow('docs/kubernetes/install.md#the-chart', { REGISTRY: 'flyball.dev', '--wait': withPage });
+    await flyball.follow('docs/kubernetes/install.md#the-chart', {
+      REGISTRY: 'flyball.dev',
+      '--wait': withPage,
+    });
     expect(await flyball.kubectl('get', 'deployment', 'flyball', '-n', 'flyball')).toContain('2/2');
   }, 150_000);
 

@@ -271,7 +271,9 @@ describe('the key in the sidecar', () => {
     'an agent with the address in its code is denied by the provider, and served through the sidecar',
     async () => {
       expect(await callPast(await reviewer())).toBe('served');
-      await flyball.follow('docs/kubernetes/security.md#give-the-key-to-the-sidecar', { KEY_FILE: at('first') });
+      await flyball.follow('docs/kubernetes/security.md#give-the-key-to-the-sidecar', {
+        KEY_FILE: at('first'),
+      });
       const pod = await reviewer();
       expect(await callPast(pod)).toMatch(/^Error: 401 /);
       expect(await call(pod, 'openai')).toBe('served');
@@ -337,14 +339,18 @@ describe('other settings of a sidecar', () => {
     async () => {
       await flyball.follow('docs/kubernetes/install.md#the-decision-log');
       const pod = await reviewer();
-      await flyball.follow('docs/kubernetes/install.md#prices-and-user-keys', { PRICES_FILE: at('prices.json') });
+      await flyball.follow('docs/kubernetes/install.md#prices-and-user-keys', {
+        PRICES_FILE: at('prices.json'),
+      });
       const dearestMicros = async (): Promise<number> => {
         await call(pod, 'openai');
         const log = await inAgents('logs', pod, '-c', 'flyball');
         return Math.max(...[...log.matchAll(/"costMicros":(\d+)/g)].map(([, micros]) => Number(micros)));
       };
       await expect.poll(dearestMicros, PATIENCE).toBeGreaterThan(1e6);
-      const suggested = await flyball.follow('docs/kubernetes/install.md#suggest-limits-from-the-decision-log');
+      const suggested = await flyball.follow(
+        'docs/kubernetes/install.md#suggest-limits-from-the-decision-log',
+      );
       const applied = await flyball.cluster.run(
         'kubectl',
         ['apply', '--dry-run=server', '-f', '-'],

@@ -111,7 +111,9 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await inAgents('set', 'env', 'deployment/code-review', 'OPENAI_BASE_URL=http://127.0.0.1:4000/v1');
     const POD = await agentPod();
     await expect.poll(() => callFrom(POD), PATIENT).toMatchObject({ status: 502 });
-    expect(await read('docs/help/troubleshooting.md#my-agent-gets-502', { POD })).toContain('upstream_failed');
+    expect(await read('docs/help/troubleshooting.md#my-agent-gets-502', { POD })).toContain(
+      'upstream_failed',
+    );
   });
 
   it('pods are not created', async () => {
@@ -139,7 +141,9 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await expect.poll(pods, PATIENT).toMatch(/ 1\/2 +Running/);
     const [POD = ''] = (await pods()).split(' ');
     expect(await callFrom(POD)).toMatchObject({ status: 503, reason: 'POLICIES_MISSING' });
-    expect(await read('docs/help/troubleshooting.md#my-agent-gets-503', { POD })).toMatch(/"policies","ok":false/);
+    expect(await read('docs/help/troubleshooting.md#my-agent-gets-503', { POD })).toMatch(
+      /"policies","ok":false/,
+    );
     const printed = await read('docs/help/troubleshooting.md#my-pod-is-12', { POD });
     expect(printed.match(/^error \S+/gm)).toEqual(['error operator-not-ready:']);
     await flyball.kubectl('patch', 'service', 'flyball', '-n', 'flyball', '-p', NO_OPERATORS);

@@ -20,7 +20,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     /cost_(?:discount|margin)/,
     'Flyball has no discounts or margins: write the prices that result in a price table (docs/guides/limits-and-budgets.md#prices)',
   ],
-  [/cost|pricing/, 'write this price in a price table, if that has a field for it (docs/guides/limits-and-budgets.md#prices)'],
+  [
+    /cost|pricing/,
+    'write this price in a price table, if that has a field for it (docs/guides/limits-and-budgets.md#prices)',
+  ],
   [/base_model/, 'the deployment has prices of its own, or no name'],
   [/team/, 'Flyball has no teams: write a limit with match.agents for the agents of each team'],
   [/tag_budget/, 'Flyball does not read the tags of a call: write a budget with match.agents or per: [user]'],

@@ -89,7 +89,10 @@ function editServers(text: string, format: ConfigFormat, edit: (server: Server) 
   const changes = findServers(readConfigValues(text, format)).map(({ name, command, ...rest }) => {
     const change: Change =
       command === undefined
-        ? { outcome: 'skipped: no stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-servers)' }
+        ? {
+            outcome:
+              'skipped: no stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-servers)',
+          }
         : edit({ name, command, ...rest });
     return { name, ...change };
   });

@@ -59,7 +59,9 @@ export function nameModels(models: readonly string[]): string {
 function describeEstimates({ estimatedCalls }: UsageSum): string[] {
   if (!estimatedCalls) return [];
   const calls = estimatedCalls === 1 ? '1 call' : `${estimatedCalls} calls`;
-  return [`~ includes an estimate for ${calls} without a full usage report: see docs/guides/usage-and-web-ui.md#estimates`];
+  return [
+    `~ includes an estimate for ${calls} without a full usage report: see docs/guides/usage-and-web-ui.md#estimates`,
+  ];
 }
 
 /**

@@ -95,7 +95,9 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
   it('replaces a member that has lost its volume, and loses nothing', async () => {
     await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
     const record = await verify();
-    expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain('was replaced');
+    expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain(
+      'was replaced',
+    );
     // Now the new one is needed for a majority.
     await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
     await expect.poll(verify, { timeout: 120_000 }).toBe(record);
@@ -106,7 +108,9 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
     await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
     await applyPolicy('lost');
     await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
-    expect(await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE)).toContain('with 1 gap');
+    expect(await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE)).toContain(
+      'with 1 gap',
+    );
     await applyPolicy('after');
     const revision = ['get', 'frlp', 'code-review', '-n', 'agents', '-o', 'jsonpath={.status.revision}'];
     await expect.poll(() => flyball.kubectl(...revision), { timeout: 60_000 }).toMatch(/^\d{12}$/);

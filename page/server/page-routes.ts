@@ -132,7 +132,10 @@ export class PageRoutes {
 }
 
 export function toUnknownRoute(): Problem {
-  return new Problem('NOT_FOUND', 'There is no such route: docs/guides/usage-and-web-ui.md#the-web-ui lists them.');
+  return new Problem(
+    'NOT_FOUND',
+    'There is no such route: docs/guides/usage-and-web-ui.md#the-web-ui lists them.',
+  );
 }
 
 async function addExtra(

@@ -342,10 +342,8 @@ describe('the chart', () => {
   });
 
   it('asks only for metrics that there are', () => {
-    const known = ['metrics', 'control-metrics', 'operator-metrics'].flatMap((page) => {
-      const text = readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
-      return [...text.matchAll(/^\| `(flyball_\w+)`/gm)].map(([, name]) => name);
-    });
+    const page = readFileSync(new URL('../../docs/reference/metrics.md', import.meta.url), 'utf8');
+    const known = [...page.matchAll(/^\| `(flyball_\w+)`/gm)].map(([, name]) => name);
     const files = ['alerts.yaml', 'dashboard.json'].map((name) =>
       readFileSync(new URL(`../../helm/flyball/${name}`, import.meta.url), 'utf8'),
     );

@@ -63,7 +63,10 @@ it('the manual pushes the images that its installation pulls', { timeout: 600_00
 
   const places = { REGISTRY: `${address}/mine`, ETCD_SOURCE: `${address}/published/etcd` };
   await shell(
-    scriptOf('docs/kubernetes/install.md#the-images', { 'make ': 'make -o node_modules/.installed ', ...places }),
+    scriptOf('docs/kubernetes/install.md#the-images', {
+      'make ': 'make -o node_modules/.installed ',
+      ...places,
+    }),
   );
 
   const chart = render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', places.REGISTRY) ?? '');

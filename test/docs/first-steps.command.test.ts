@@ -49,6 +49,9 @@ it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes che
   const folder = folderOf({
     'config.yaml': readFileSync(new URL(`../cli/import/${name}-config.yaml`, import.meta.url)),
   });
-  const { stdout } = await run(folder, scriptOf('docs/guides/limits-and-budgets.md#import-from-litellm-or-openclaw'));
+  const { stdout } = await run(
+    folder,
+    scriptOf('docs/guides/limits-and-budgets.md#import-from-litellm-or-openclaw'),
+  );
   expect(stdout).toMatch(/^(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/);
 });

@@ -1,12 +1,27 @@
-// Each relative link in the documentation resolves, and the index links to each page.
+// Each link in the manual, and each link to it from the product, resolves. The index links to each page.
 
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
-const PAGES = globSync(['*.md', 'docs/**/*.md'], { cwd: ROOT }).sort();
+const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,verify,helm/flyball}/*.md'], { cwd: ROOT }).sort();
+
+/** Messages, help, the doctor, alerts, chart notes, CRDs, examples and comments. */
+const PRODUCT = globSync(
+  [
+    '{admin,bench,cli,common,core,history,operator,page,runtime,scripts,sidecar,wire}/**/*.{ts,tsx}',
+    '{crds,deploy,examples,helm,proto,verify}/**/*.*',
+    'clients/{python/flyball_client/*.py,typescript/src/*.ts}',
+    'bin/*',
+  ],
+  { cwd: ROOT },
+).filter((path) => statSync(join(ROOT, path)).isFile());
+const MANUAL_PATH = /(?<![\w./-])(docs\/[\w/-]+\.md)(?:#([\w#-]+))?/g;
+
+/** It only forwards the links of a `runbookUrl` that names it. */
+const RUNBOOK_ALIAS = 'docs/notices.md';
 
 const CODE_BLOCK = /^ *```[\s\S]*?^ *```$/gm;
 const CODE_SPAN = /(`+).+?\1/g;
@@ -26,13 +41,29 @@ it('each relative link leads to a file, and each anchor to a heading', () => {
   expect(broken).toEqual([]);
 });
 
-it(`${INDEX} links to each page, and to the folder of ADRs`, () => {
-  const linked = new Set(linksOf(INDEX).map(({ path }) => path));
-  const wanted = PAGES.filter((page) => page.startsWith('docs/') && page !== INDEX).map((page) =>
-    page.startsWith('docs/adr/') ? 'docs/adr' : page,
+it('each place in the manual that the product names exists', () => {
+  const links = PRODUCT.flatMap((file) =>
+    [...readFileSync(join(ROOT, file), 'utf8').matchAll(MANUAL_PATH)].map(([written, path = '', anchor]) => ({
+      written: `${file}: ${written}`,
+      path,
+      anchor,
+    })),
   );
-  expect(wanted).toContain('docs/start/concepts.md');
-  expect(wanted.filter((page) => !linked.has(page))).toEqual([]);
+  expect(links.length).toBeGreaterThan(100);
+  expect(links.filter((link) => !resolves(link)).map(({ written }) => written)).toEqual([]);
+});
+
+it('the indexes link to each page and each decision record', () => {
+  const linked = new Set([INDEX, 'docs/adr/README.md'].flatMap(linksOf).map(({ path }) => path));
+  const unlinked = PAGES.filter((page) => page.startsWith('docs/') && !linked.has(page));
+  expect(unlinked).toEqual([INDEX, RUNBOOK_ALIAS]);
+});
+
+it(`${RUNBOOK_ALIAS} forwards each of its anchors to the same one in the runbook`, () => {
+  const alerts = [...anchorsOf(RUNBOOK_ALIAS)].filter((anchor) => anchor.startsWith('flyball'));
+  const forwarded = linksOf(RUNBOOK_ALIAS).flatMap(({ anchor }) => anchor ?? []);
+  expect(alerts).toContain('flyballwithoutetcd');
+  expect(forwarded).toEqual(alerts);
 });
 
 function resolves({ path, anchor }: Link): boolean {

@@ -1,4 +1,4 @@
-// The manual names source files and tests. Each of them exists. ADRs describe their own time, and are not checked.
+// The manual names source files and tests. Each of them exists.
 
 import { globSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -15,7 +15,7 @@ const fileNames = new Set(
 );
 
 it.each(
-  globSync(['README.md', 'CONTRIBUTING.md', 'docs/*.md', 'verify/README.md'], { cwd: ROOT }),
+  globSync(['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', '{bench,verify}/README.md'], { cwd: ROOT }),
 )('every file and folder that %s names exists', (page) => {
   const text = readFileSync(join(ROOT, page), 'utf8');
   const missing = [

@@ -71,7 +71,9 @@ export class Project {
     cpSync(join(ROOT, 'clients'), this.folder.pathOf('source/clients'), { recursive: true });
     this.folder.write('source/package.json', JSON.stringify({ name, version, files }));
     await this.shell('tar -xzf "$(npm pack --silent ./source)"');
-    await this.shell(scriptOf('docs/guides/your-own-code.md#install-a-client'), { FLYBALL: this.folder.pathOf('package') });
+    await this.shell(scriptOf('docs/guides/your-own-code.md#install-a-client'), {
+      FLYBALL: this.folder.pathOf('package'),
+    });
   }
 
   /** Runs a script in the project. Rejects if one of its commands fails. */

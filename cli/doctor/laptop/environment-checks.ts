@@ -88,7 +88,9 @@ function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
   const lines =
     describeUnclearProviders(env, settings.upstreams, captureOf(env)).match(/(?<=^flyball: warning: ).+/gm) ??
     [];
-  return lines.map((line) => fromMessage('environment', line, 'see docs/guides/agents-and-providers.md#providers'));
+  return lines.map((line) =>
+    fromMessage('environment', line, 'see docs/guides/agents-and-providers.md#providers'),
+  );
 }
 
 function captureOf(env: NodeJS.ProcessEnv): CaptureMode {

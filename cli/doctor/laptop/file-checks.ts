@@ -80,7 +80,11 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
       readBook(laptop).then(
         () => [],
         (error) => [
-          { where: '--prices', problem: toProblem(error).message, fix: 'correct it: see docs/guides/limits-and-budgets.md#prices' },
+          {
+            where: '--prices',
+            problem: toProblem(error).message,
+            fix: 'correct it: see docs/guides/limits-and-budgets.md#prices',
+          },
         ],
       ),
   },

@@ -169,10 +169,13 @@ export class Prices {
     const key = `${name} ${value}`;
     if (this.#logged.has(key) || this.#logged.size === MAX_LOGGED) return;
     this.#logged.add(key);
-    this.#log.warn(`${what}: run flyball prices update, or give its price in a price file (docs/guides/limits-and-budgets.md#prices)`, {
-      name,
-      value,
-    });
+    this.#log.warn(
+      `${what}: run flyball prices update, or give its price in a price file (docs/guides/limits-and-budgets.md#prices)`,
+      {
+        name,
+        value,
+      },
+    );
   }
 }
 

@@ -85,7 +85,11 @@ it('the history alone keeps the old name, until the command of the manual is run
   const { run, choose, env } = await machine(policyOf(['{name: a, unit: Concurrency, max: 1}']));
   await run('--agent', 'python');
   expect(await choose()).toMatchObject(kept('its saved use'));
-  await invoke(rename, scriptOf('docs/start/concepts.md#the-name-of-an-agent').trim().split(' ').slice(2), env);
+  await invoke(
+    rename,
+    scriptOf('docs/start/concepts.md#the-name-of-an-agent').trim().split(' ').slice(2),
+    env,
+  );
   expect(await choose()).toMatchObject({ agent: 'review', note: '' });
 });
 

@@ -149,7 +149,9 @@ async function expectToGoOn(world: World): Promise<void> {
 const stating = (calls: number) => ({ '--spent-percent 5': `--spent-percent ${(100 * calls) / LIMIT}` });
 
 it('goes on from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
-  const world = await loseSince(40, (running) => running.follow('docs/kubernetes/production.md#back-up-your-own-etcd'));
+  const world = await loseSince(40, (running) =>
+    running.follow('docs/kubernetes/production.md#back-up-your-own-etcd'),
+  );
   await world.etcd.restart({ wiped: true });
   await world.follow('docs/kubernetes/production.md#restore-into-your-own-etcd', stating(60));
   await expectToGoOn(world);

@@ -1,17 +1,20 @@
-// Every command in the pages about clusters is run by a test, which names its section: see e2e/manual.ts.
+// Every command in the pages on installing and operating is run by a test, which names its section: see e2e/manual.ts.
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { readCommands } from '../e2e/manual.ts';
+import { readCommands } from '../../e2e/manual.ts';
 
-const ROOT = join(import.meta.dirname, '..');
+const ROOT = join(import.meta.dirname, '../..');
 
 const PAGES = [
-  ...['kubernetes', 'operating', 'troubleshooting', 'backup', 'gitops'],
-  ...['first-steps', 'import', 'doctor'],
-  ...['resources', 'provider-keys', 'past-sidecar', 'outside-cluster', 'team-server'],
-].map((name) => `docs/${name}.md`);
+  'docs/start/quick-start.md',
+  'docs/guides/team-server.md',
+  'docs/kubernetes/install.md',
+  'docs/kubernetes/production.md',
+  'docs/kubernetes/security.md',
+  'docs/help/troubleshooting.md',
+];
 
 const TESTS = globSync('{e2e,test}/**/*.test.ts', { cwd: ROOT })
   .map((file) => readFileSync(join(ROOT, file), 'utf8'))
