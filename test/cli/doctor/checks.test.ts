@@ -285,7 +285,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, allowedTools: ['search'] })),
-    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*governAgentTools: All it would deny.*docs\/tools\.md/,
+    /agents\/review: spec\.allowedTools leaves out tools inside the agent.*governAgentTools: All it would deny.*docs\/guides\/tools-and-approvals\.md/,
   ],
   [
     'tools-not-covered',
