@@ -66,7 +66,7 @@ export function toUsage(place: string): string[] {
 export const BUDGET_DESCRIPTION =
   'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
   'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
-  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/guides/limits-and-budgets.md#budgets.';
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/guides/limits-and-budgets.md#one-time-top-up.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
 export type BudgetArguments = {

@@ -93,7 +93,7 @@ export async function toBackupTask({
   if (spentPercent === undefined) {
     throw new Problem(
       'INVALID',
-      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/kubernetes/production.md#backup-and-restore)',
+      'missing --spent-percent: give the most that any budget can have spent since the backup, from 0 to 100 (docs/kubernetes/production.md#what-budgets-count-after-a-restore)',
     );
   }
   const from = file === undefined ? { takenMs: snapshotTime ?? 0 } : await readBackup(file);

@@ -16,7 +16,7 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems('flyb
   usage: ['etcd-member FILE -- FLAGS'],
   description:
     'Writes the flags of etcd into FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +
-    'cluster, and then copies the data from the others. See docs/kubernetes/production.md#backup-and-restore.',
+    'cluster, and then copies the data from the others. See docs/kubernetes/production.md#replace-one-etcd-member.',
   examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'the way to run it']],
   table: {},
   run: async ({ words: [file], rest }) => {

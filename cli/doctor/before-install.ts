@@ -78,7 +78,7 @@ const installed: Check<ReadCluster> = {
     operatorsIn(cluster).map((operator) => ({
       where: `deployment ${operator.metadata.namespace}/${operator.metadata.name}`,
       problem: 'Flyball is installed already',
-      note: 'if it is in use, upgrade it instead: docs/kubernetes/install.md',
+      note: 'if it is in use, upgrade it instead: docs/kubernetes/production.md#upgrade',
       fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
     })),
 };

@@ -50,7 +50,7 @@ const unused: Check = {
       ({ where, pods, seen, orCapture }) => ({
         where,
         problem: `${pods} never called through the sidecar, in ${toDuration(seen)}`,
-        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#bypass-detection`,
+        fix: `if it calls models, let it take its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`,
       }),
     ),
 };

@@ -67,7 +67,7 @@ export function releaseOf({ metadata }: LabelledResource): string {
   return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
 }
 
-/** The install command of docs/kubernetes/install.md. */
+/** The install command of docs/kubernetes/install.md#the-chart. */
 export const INSTALL =
   'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
   '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';

@@ -1,4 +1,4 @@
-// Translates the prices in LiteLLM's `model_list` into entries of a price table (docs/guides/limits-and-budgets.md#prices).
+// Translates the prices in LiteLLM's `model_list` into entries of a price table (docs/reference/files.md#price-table).
 
 import { isDeepStrictEqual } from 'node:util';
 import { Problem } from '../../runtime/problem.ts';
@@ -27,7 +27,7 @@ export function translatePrices(config: SourceValue, translation: Translation): 
     const from = prices.flatMap((each) => each.from);
     const price = prices[0]?.price;
     if (prices.some((each) => !isDeepStrictEqual(each.price, price))) {
-      const fix = 'write the one that you mean in a price table (docs/guides/limits-and-budgets.md#prices)';
+      const fix = 'write the one that you mean in a price table (docs/reference/files.md#price-table)';
       translation.leaveOut(
         from,
         `the deployments of ${group.name} differ in price, and a name has one here: ${fix}`,

@@ -18,11 +18,11 @@ const LIMITING =
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [
     /cost_(?:discount|margin)/,
-    'Flyball has no discounts or margins: write the prices that result in a price table (docs/guides/limits-and-budgets.md#prices)',
+    'Flyball has no discounts or margins: write the prices that result in a price table (docs/reference/files.md#price-table)',
   ],
   [
     /cost|pricing/,
-    'write this price in a price table, if that has a field for it (docs/guides/limits-and-budgets.md#prices)',
+    'write this price in a price table, if that has a field for it (docs/reference/files.md#price-table)',
   ],
   [/base_model/, 'the deployment has prices of its own, or no name'],
   [/team/, 'Flyball has no teams: write a limit with match.agents for the agents of each team'],

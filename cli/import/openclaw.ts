@@ -62,7 +62,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/\.loopDetection$/, 'Flyball detects loops in its own way: write anomaly'],
   [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot tell OpenClaw's subagents apart"],
   [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot tell these calls from the others'],
-  [/^models\..*\.cost$/, 'write prices in a table of your own (docs/guides/limits-and-budgets.md#prices)'],
+  [/^models\..*\.cost$/, 'write prices in a table of your own (docs/reference/files.md#price-table)'],
   [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'it has no counterpart in this place'],
 ];
 

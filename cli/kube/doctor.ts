@@ -20,7 +20,7 @@ export const clusterDoctor = clusterCommand({
   description:
     `Runs ${CHECKS.length} checks and changes nothing. Each line says what is wrong, where, and how to fix it. A finding that\n` +
     'is only caused by another one is left out. The exit code is 1 if there is an error. A warning, such as for a single\n' +
-    'replica, does not change the exit code. docs/reference/command-line.md lists the checks.',
+    'replica, does not change the exit code. docs/reference/command-line.md#doctor-checks lists the checks.',
   examples: [
     ['kubectl flyball doctor', 'the current cluster'],
     ['kubectl flyball doctor --before-install', 'would helm install work here?'],

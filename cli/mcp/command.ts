@@ -43,7 +43,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     'The sidecar of --join decides, or one of its own with --policies; under flyball run that one must allow the call too.\n' +
     'Otherwise it uses the sidecar at the usual port, as in a pod. If none answers, the server is not started.\n' +
     'wrap puts this command before every stdio server in the configuration of a client (Claude Code, Claude Desktop, Cursor,\n' +
-    'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/guides/tools-and-approvals.md#mcp-servers.',
+    'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
   examples: [
     ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with limits of its own'],
     ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers of a project'],

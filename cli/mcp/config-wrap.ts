@@ -91,7 +91,7 @@ function editServers(text: string, format: ConfigFormat, edit: (server: Server) 
       command === undefined
         ? {
             outcome:
-              'skipped: no stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-servers)',
+              'skipped: no stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-over-http)',
           }
         : edit({ name, command, ...rest });
     return { name, ...change };

@@ -97,7 +97,7 @@ function printModel(model: string, book: PriceBook, { settings, terminal, wallMs
   const price = dated?.at(wallMs);
   if (dated === undefined || price === undefined) {
     terminal.err(
-      `flyball prices: no price is known for ${JSON.stringify(model)}, and limits in dollars deny it: run flyball prices update, or add it with --prices (docs/guides/limits-and-budgets.md#prices)\n`,
+      `flyball prices: no price is known for ${JSON.stringify(model)}, and limits in dollars deny it: run flyball prices update, or add it with --prices (docs/reference/files.md#price-table)\n`,
     );
     return EXIT.problems;
   }

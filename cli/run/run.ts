@@ -58,7 +58,7 @@ const TABLE = {
     env: 'FLYBALL_CLIENT_LIMITS',
     parser: boolean(),
     default: 'false',
-    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/reference/errors.md#clients.',
+    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/guides/agents-and-providers.md#claude-code.',
   },
   open: OPEN,
   confirmation: CONFIRMATION,
@@ -202,8 +202,8 @@ const OLLAMA_HINTS = {
 
 const CAPTURE_LEADS = {
   hooks:
-    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#capture needs --upstream NAME=API+URL',
-  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#capture, name that with --upstream NAME=API+URL',
+    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates needs --upstream NAME=API+URL',
+  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates, name that with --upstream NAME=API+URL',
 } as const;
 
 /** Variables that give an AWS SDK a region or credentials. */

@@ -40,7 +40,7 @@ export const serve: Command<typeof TABLE> = {
     'are served. Calls without a name in their path belong to the agent of --agent.\n' +
     'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
     'connects to it shares them.\n' +
-    'With --listen it also serves other machines, over TLS and to known users alone: docs/guides/team-server.md.',
+    'With --listen it also serves other machines, over TLS and to known users alone: docs/guides/team-server.md#set-up-the-server.',
   examples: [
     [
       'flyball serve --policies policies/',

@@ -38,7 +38,7 @@ export function toReplayReport(replay: Replay, options: ReplayOptions): Simulati
   };
 }
 
-/** docs/guides/limits-and-budgets.md#simulate-a-policy lists the fields. */
+/** docs/reference/files.md#json-of-simulate lists the fields. */
 export function toReplayJson(replay: Replay, options: ReplayOptions): object {
   const { sums, counts, firstMs, lastMs } = replay;
   const toJson = <Of extends Figures>({ firstMs: atMs, ...figures }: Of): object => ({

@@ -60,7 +60,7 @@ export function toRunawayReport(played: PlayedRunaway): SimulationReport {
   };
 }
 
-/** docs/guides/limits-and-budgets.md#simulate-a-policy lists the fields. */
+/** docs/reference/files.md#json-of-simulate lists the fields. */
 export function toRunawayJson(played: PlayedRunaway): object {
   const { policies, runaway, callMicros, courses } = played;
   return {

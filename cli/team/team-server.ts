@@ -87,7 +87,7 @@ async function describe({ host, port }: HostPort, settings: Settings, sidecar: S
   return [
     'The prompts, answers and API keys of the team pass through this machine, and go on to:',
     ...Object.entries(upstreams).map(([name, upstream]) => `  ${name}: ${upstream}`),
-    `Other machines are served at ${url} (docs/guides/team-server.md):`,
+    `Other machines are served at ${url} (docs/guides/team-server.md#join):`,
     `  flyball run --join ${url} ${credential} -- COMMAND`,
     '',
   ].join('\n');

@@ -33,7 +33,7 @@ export const token: Command<typeof TABLE> = {
   usage: ['token USER --key FILE [--days N]'],
   description:
     'Prints a JSON Web Token that names USER, for flyball run --join https://HOST --token FILE. Its id goes to standard\n' +
-    'error: a line with it in the --revoked file of the server revokes this token. See docs/guides/team-server.md.',
+    'error: a line with it in the --revoked file of the server revokes this token. See docs/guides/team-server.md#give-tokens.',
   examples: [['flyball token alice --key signing.key > alice.token', 'valid for 90 days']],
   table: TABLE,
   run: async ({ settings: { key, days }, words, terminal }) => {

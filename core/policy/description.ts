@@ -464,7 +464,8 @@ const spec = z.strictObject({
   ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Tools whose calls may be answered with a task (202 and an address to poll, see docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
+    'Tools whose calls may be answered with a task (202 and an address to poll, see ' +
+      'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
       'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
       'Has no effect in mode Shadow.',
   ),

@@ -67,7 +67,7 @@ const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'
 type RawObject = Readonly<Record<string, unknown>>;
 
 /**
- * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/guides/limits-and-budgets.md#prices. Prices are decimal strings in
+ * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/reference/files.md#price-table. Prices are decimal strings in
  * USD per million tokens, with at most six decimals. Cache prices default to the input price, and the one-hour cache
  * write to the cache write. NAME is a model as callers write it, or a prefix that ends in `*`. PRICE may be the name of
  * another model with the same price: one of this table, or with `extends: built-in` one that `isListed`.

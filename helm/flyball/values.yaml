@@ -43,11 +43,11 @@ podLabels: {}
 # PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
 priorityClassName: ''
 
-# How much of a budget sidecars hold: see docs/kubernetes/guarantees.md. by-use: each at most an hour of its own use, or five
+# How much of a budget sidecars hold: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each at most an hour of its own use, or five
 # calls. large: together a quarter of what is left. [by-use|large]
 budgetShares: by-use
 
-# Extra environment variables for the control plane: see docs/reference/command-line.md#settings. [env]
+# Extra environment variables for the control plane: see docs/reference/command-line.md#control-plane-settings. [env]
 extraEnv: []
 
 serviceAccount:
@@ -71,18 +71,18 @@ sidecar:
   memoryLimit: 512Mi
   # User id of the sidecar. No container of an agent should use it. [1..2147483647]
   uid: 15580
-  # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture. In a file, write 'off'
+  # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
   # in quotes. [off|hooks|all]
   capture: 'off'
-  # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/guides/limits-and-budgets.md#prices.
+  # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/reference/files.md#price-table.
   prices: ''
-  # Where one operator fetches new list prices for all sidecars, once a day: see docs/guides/limits-and-budgets.md#prices. By default nothing is
+  # Where one operator fetches new list prices for all sidecars, once a day: see docs/guides/limits-and-budgets.md#update-prices. By default nothing is
   # fetched.
   pricesUrl: ''
   # How limits in dollars treat a model without a price. newest: charge the price of the newest model of its family.
   # family: of the most expensive one. deny: deny the call. [newest|family|deny]
   unpricedModels: newest
-  # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#identity.
+  # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
   userKeys: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
@@ -114,13 +114,13 @@ webhook:
   # clusters. [1..65535]
   port: 15594
 
-# The web page, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
+# The web UI, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
 page:
   # URL at which your Ingress or proxy serves the page, such as https://flyball.example.com. Links begin with it. If it
   # is set, the NetworkPolicy opens the port. [address]
   url: ''
 
-# The webhook for approval requests: see docs/guides/tools-and-approvals.md#require-approval.
+# The webhook for approval requests: see docs/reference/api.md#approval-webhook.
 approvals:
   # Name of a Secret whose entry `keys` signs requests and answers. If it is set, the Service accepts signed answers on
   # port 15596.

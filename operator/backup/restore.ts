@@ -116,7 +116,7 @@ async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreO
     if (clock.nowMs() >= endMs)
       throw new Problem(
         'CONFLICT',
-        `the control plane runs (replicas: ${size}): stop it first, as docs/kubernetes/production.md#backup-and-restore says`,
+        `the control plane runs (replicas: ${size}): stop it first, as docs/kubernetes/production.md#restore-a-backup says`,
       );
   }
 }

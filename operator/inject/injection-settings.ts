@@ -66,7 +66,7 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_CAPTURE',
     parser: oneOf(['off', 'hooks', 'all'] as const),
     default: 'off',
-    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture.',
+    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,

@@ -133,6 +133,6 @@ export class RegistryReader {
 
 function doubt(what: string): Problem {
   const advice =
-    'policies stay as they were. See `flyball audit verify`; when etcd was restored or emptied on purpose, restart the control plane as docs/kubernetes/production.md#backup-and-restore says';
+    'policies stay as they were. See `flyball audit verify`; when etcd was restored or emptied on purpose, restart the control plane as docs/help/troubleshooting.md#etcd-lost-its-data says';
   return new Problem('CONFLICT', `the registry ${what}: ${advice}`);
 }

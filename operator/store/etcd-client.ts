@@ -116,7 +116,7 @@ const ERRORS: readonly (readonly [words: RegExp, code: ProblemCode, message: str
   [
     /database space exceeded/,
     'EXHAUSTED',
-    'etcd is full and takes no writes: docs/kubernetes/security.md#audit-record says how to make room',
+    'etcd is full and takes no writes: docs/help/runbook.md#when-etcd-is-full says how to make room',
   ],
   [/too large|larger than max|too many operations/, 'TOO_LARGE', 'the write is larger than etcd takes'],
   [/requested lease not found/, 'NOT_FOUND', 'the lease is over'],

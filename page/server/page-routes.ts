@@ -132,10 +132,7 @@ export class PageRoutes {
 }
 
 export function toUnknownRoute(): Problem {
-  return new Problem(
-    'NOT_FOUND',
-    'There is no such route: docs/guides/usage-and-web-ui.md#the-web-ui lists them.',
-  );
+  return new Problem('NOT_FOUND', 'There is no such route: docs/reference/api.md#web-ui-routes lists them.');
 }
 
 async function addExtra(

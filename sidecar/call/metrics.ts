@@ -293,7 +293,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { upstream: 'open', certainty: ['sure', 'hint'] },
-    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](../kubernetes/security.md) in the last ten minutes. `hint`: other sites may share the address',
+    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](../kubernetes/security.md#bypass-detection) in the last ten minutes. `hint`: other sites may share the address',
   },
   podSocketsVisible: {
     name: 'flyball_pod_sockets_visible',

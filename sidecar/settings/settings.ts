@@ -218,13 +218,13 @@ export const SIDECAR_SETTINGS = {
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',
     parser: oneOf(['hooks', 'all'] as const),
-    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/guides/agents-and-providers.md#capture.',
+    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/guides/your-own-code.md#run-a-long-tool-as-a-task.',
+    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/reference/api.md#task-webhook.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',
@@ -236,7 +236,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--prices',
     env: 'FLYBALL_PRICES',
     parser: string('FILE'),
-    doc: 'A JSON price table that replaces or extends the built-in prices. See docs/guides/limits-and-budgets.md#prices. `flyball prices` prints the table in use.',
+    doc: 'A JSON price table that replaces or extends the built-in prices. See docs/reference/files.md#price-table. `flyball prices` prints the table in use.',
   },
   ...PRICE_SETTINGS,
   unpricedModels: {

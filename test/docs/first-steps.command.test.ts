@@ -1,4 +1,4 @@
-// The commands of docs/start/quick-start.md, docs/reference/command-line.md#doctor-checks and docs/reference/files.md#what-import-maps. test/cli/pack.system.test.ts runs the installation.
+// The commands of the quick start and of `flyball import`. test/cli/pack.system.test.ts runs the installation.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

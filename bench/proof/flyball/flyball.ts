@@ -1,4 +1,4 @@
-// Flyball as docs/kubernetes/guarantees.md sets it up: two sidecars with `--state`, a control replica and an etcd.
+// Flyball as docs/guides/team-server.md sets it up: two sidecars with `--state`, a control replica and an etcd.
 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,7 @@ import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } fr
 import { newPort } from '../ports.ts';
 import { type Command, outputOf } from '../program.ts';
 
-/** What each promises is in docs/guides/limits-and-budgets.md#budgets, "What a call holds". */
+/** What each promises is in docs/project/performance.md#simulations. */
 export const FLYBALLS: readonly Gateway[] = [
   { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },
   {

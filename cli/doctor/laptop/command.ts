@@ -68,7 +68,7 @@ export const doctor: Command<typeof TABLE> = reportingProblems('flyball', {
     'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' +
     'proxies, CAs, and clients that would bypass Flyball. Each line says what is\n' +
     'wrong and how to fix it. Without --policies it reads policies/. It contacts no\n' +
-    'other host without --connect. docs/reference/command-line.md#doctor-checks lists the checks.',
+    'other host without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
   examples: [
     ['flyball doctor', 'this shell and this directory'],
     ['flyball doctor --connect', 'can the providers be reached?'],

@@ -83,7 +83,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
           {
             where: '--prices',
             problem: toProblem(error).message,
-            fix: 'correct it: see docs/guides/limits-and-budgets.md#prices',
+            fix: 'correct it: see docs/reference/files.md#price-table',
           },
         ],
       ),

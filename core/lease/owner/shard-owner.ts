@@ -32,7 +32,7 @@ const SWEEP_INTERVAL_MS = 5_000;
 
 const CHARGE_INTERVAL_MS = 1_000;
 
-/** Bounds for all shards of a replica together. docs/kubernetes/security.md lists the memory that they need. */
+/** Bounds for all shards of a replica together. docs/kubernetes/security.md#memory-bounds lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */

@@ -30,7 +30,7 @@ export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefin
   const message = [
     `${passing.length} of ${pods.length} pods call past their sidecar, and no limit counts that: ${namesOf(passing)}`,
     `Seen: ${first.upstream} at ${first.address}`,
-    'Let the agent take its base URL from the environment, or give its pods the annotation flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#bypass-detection)',
+    'Let the agent take its base URL from the environment, or give its pods the annotation flyball.dev/capture: hooks for Node and Python, all for other programs (docs/kubernetes/security.md#fix-a-bypass)',
     `This clears ${PAST_MEMORY_MS / 60_000} minutes after the last such connection`,
   ].join('. ');
   return { status: 'False', reason: 'CallsPastSidecar', message };

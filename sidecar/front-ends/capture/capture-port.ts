@@ -51,7 +51,7 @@ const OPENING_MS = 65_000;
 const MAX_NAMED_HOSTS = 100;
 
 const REFUSED =
-  "a program does not trust Flyball's certificate for this host, so its call has failed: give it the base URL, or under capture all the CAs in $SSL_CERT_FILE (docs/guides/agents-and-providers.md#capture)";
+  "a program does not trust Flyball's certificate for this host, so its call has failed: give it the base URL, or under capture all the CAs in $SSL_CERT_FILE (docs/guides/agents-and-providers.md#captured-hosts-and-certificates)";
 
 export class CapturePort {
   readonly #options: CapturePortOptions;

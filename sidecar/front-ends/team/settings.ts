@@ -9,7 +9,7 @@ export const SERVER_SETTINGS = {
     flag: '--listen',
     env: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. It needs TLS, and --user-keys or --client-ca. See docs/guides/team-server.md.',
+    doc: 'Serve other machines at this address, such as *:15443. It needs TLS, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
   },
   tlsCert: {
     flag: '--tls-cert',

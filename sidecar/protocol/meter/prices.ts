@@ -170,7 +170,7 @@ export class Prices {
     if (this.#logged.has(key) || this.#logged.size === MAX_LOGGED) return;
     this.#logged.add(key);
     this.#log.warn(
-      `${what}: run flyball prices update, or give its price in a price file (docs/guides/limits-and-budgets.md#prices)`,
+      `${what}: run flyball prices update, or give its price in a price file (docs/reference/files.md#price-table)`,
       {
         name,
         value,
