@@ -24,7 +24,7 @@ export const CLIENT_HEADER = 'user-agent';
  */
 export const CLIENT_LIMITS = 'flyball-client-limits';
 
-export const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
+export const FIXED_ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...[
     'connection',
     'keep-alive',
@@ -49,15 +49,20 @@ export const ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...SUBAGENT_HEADERS.map((name) => [name, 'client'] as const),
 ]);
 
-/** The headers that have a meaning here. */
-export type HeaderRoles = typeof ROLES;
+/** The role of a header by its lower-case name. */
+export type HeaderRoles = (name: string) => Role | undefined;
 
 /** The fixed roles, plus those of the headers that clients of these services send. */
 export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
-  const roles = new Map(ROLES);
+  const roles = new Map(FIXED_ROLES);
   for (const { sessionNames, keyHeaders, timeoutHeaders, retryCountHeader, tierHeaders = [] } of services) {
     for (const name of [...sessionNames, ...keyHeaders]) if (name !== IN_BODY) roles.set(name, 'identity');
     for (const name of [...timeoutHeaders, retryCountHeader, ...tierHeaders]) roles.set(name, 'reading');
   }
-  return roles;
+  // V8 interns the key of each lookup in a Map, which costs more than comparing the few names of one length.
+  const byLength: [string, Role][][] = [];
+  for (const each of roles) byLength[each[0].length] = [...(byLength[each[0].length] ?? []), each];
+  return (name) => byLength[name.length]?.find((each) => each[0] === name)?.[1];
 }
+
+export const fixedRoleOf = createHeaderRoles([]);

@@ -43,7 +43,7 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   };
 }
 
-const KNOWN_HEADERS = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
+const knownRoleOf = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
 
 /** Parses a header name into lower case. Headers that already have a meaning are rejected. */
 function headerName(): SettingParser<string> {
@@ -55,7 +55,7 @@ function headerName(): SettingParser<string> {
       const header = text.toLowerCase();
       if (!/^[a-z0-9-]{1,64}$/.test(header))
         return { kind: 'invalid', problem: 'is not a header name of letters, digits and dashes' };
-      if (KNOWN_HEADERS.has(header))
+      if (knownRoleOf(header) !== undefined)
         return { kind: 'invalid', problem: 'is a header that has another meaning; choose one of your own' };
       return { kind: 'valid', value: header };
     },

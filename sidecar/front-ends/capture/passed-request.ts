@@ -1,7 +1,7 @@
 // Passes a request on, and its response back. Nothing is decided, counted or read.
 
 import { pipeline } from 'node:stream';
-import { ROLES } from '../../identity/header-roles.ts';
+import { FIXED_ROLES, fixedRoleOf } from '../../identity/header-roles.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import type { OutgoingRequest, ResponseHandler } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue, withoutFields } from '../../transport/http1/fields.ts';
@@ -19,7 +19,7 @@ export type PassingPort = Pick<ForwardPort, 'deny'> & {
 
 type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields: Fields): Fields };
 
-const OF_ONE_HOP = [...ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
+const OF_ONE_HOP = [...FIXED_ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
 
 /** A sidecar takes a request with these for one of a web page, which cannot reach the capture port. */
 const OF_PAGES = ['origin', 'sec-fetch-site'];
@@ -27,7 +27,7 @@ const OF_PAGES = ['origin', 'sec-fetch-site'];
 /** To the host that the request named, without Flyball's own headers. */
 export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
   const { target, fields } = messages.request;
-  const { forwarded } = readRequestHeaders(fields, ROLES, port.context.callers.userTokens.header);
+  const { forwarded } = readRequestHeaders(fields, fixedRoleOf, port.context.callers.userTokens.header);
   const readAnswer = (answered: Fields): Fields => readAnswerHeaders(answered).forwarded;
   pass(messages, host, { target, fields: forwarded, readAnswer }, port);
 }

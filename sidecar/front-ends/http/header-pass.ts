@@ -1,6 +1,6 @@
 // Reads the headers of a message in one pass: selects those to forward, and extracts those that the sidecar needs.
 
-import { type HeaderRoles, ROLES, type Role } from '../../identity/header-roles.ts';
+import { fixedRoleOf, type HeaderRoles, type Role } from '../../identity/header-roles.ts';
 import {
   detached,
   type Fields,
@@ -58,19 +58,19 @@ class RequestPass implements RequestHeaders {
   repeated: RequestHeaders['repeated'] = undefined;
   acceptEncodingAt = -1;
   readonly #named: ReadonlySet<string> | undefined;
-  readonly #roles: HeaderRoles;
+  readonly #roleOf: HeaderRoles;
   readonly #tokenHeader: string;
 
   constructor(named: ReadonlySet<string> | undefined, roles: HeaderRoles, tokenHeader: string) {
     this.#named = named;
-    this.#roles = roles;
+    this.#roleOf = roles;
     this.#tokenHeader = tokenHeader;
   }
 
   take(name: string, value: string): void {
     const lower = name.toLowerCase();
     const isToken = lower === this.#tokenHeader;
-    const role = isToken ? 'identity' : this.#roles.get(lower);
+    const role = isToken ? 'identity' : this.#roleOf(lower);
     if (role === 'identity' || role === 'reading') {
       if (this.single.has(lower)) this.repeated ??= { name: lower, role };
       this.single.set(lower, role === 'identity' ? toFieldText(detached(value)) : value);
@@ -136,7 +136,7 @@ export function readAnswerHeaders(fields: Fields): AnswerHeaders {
     if (name === 'content-type') contentType ??= value;
     else if (name === 'content-encoding') contentEncoding ??= value;
     else if (name === 'content-length') contentLength ??= value;
-    if (!isNotForwarded(name, ROLES.get(name), named)) forwarded.push(name, value);
+    if (!isNotForwarded(name, fixedRoleOf(name), named)) forwarded.push(name, value);
   }
   return { forwarded, contentType: contentType ?? '', contentEncoding: contentEncoding ?? '', contentLength };
 }
