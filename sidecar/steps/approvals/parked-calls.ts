@@ -85,8 +85,11 @@ export class ParkedCalls {
     group.isConsulting = false;
     if (verdict?.kind === 'open') this.#announce(question, verdict.id);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
-    if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
-    else notifyAll(group, verdict);
+    if (verdict?.kind === 'yes' && !isRaised) {
+      this.#handOver(group, verdict);
+      // The other calls have no verdict yet, and wait for one even beyond their deadlines.
+      if (calls.size > 0) return this.#consult(subject, group);
+    } else notifyAll(group, verdict);
     // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);

@@ -221,3 +221,15 @@ it('an approval for a budget does not approve a tool call of an answer under a l
   await pass(10);
   expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
+
+it('calls that have not heard of their question hear at once when an equal call takes its approval', async () => {
+  const { send, pass, approve, results } = startGate(PAYMENTS);
+  const impatient = { ...MCP_HOLD, maxHoldMs: 0, personWaitMs: 0 };
+  send(impatient);
+  await pass(0);
+  await approve();
+  send(impatient);
+  send(impatient);
+  await pass(STEP_MS / 1_000);
+  expect(results.map(([result]) => result)).toEqual(['APPROVAL_PENDING', 'allowed', 'APPROVAL_PENDING']);
+});
