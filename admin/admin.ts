@@ -25,6 +25,7 @@ import { parseAction, parseActions, type StopAction, toActionData } from '../cor
 import type { PrivateRoutes } from '../runtime/health-server.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
+import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
 
 /** Checks no rights; whoever serves it does. A method rejects if its store is unavailable. Lists have the oldest first. */
 export interface Admin {
@@ -49,6 +50,8 @@ export interface Admin {
   changeBudget(action: BudgetAction): Promise<BudgetResult>;
   /** Unordered rows of the usage history. */
   usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
+  /** The agents of one namespace, or of all. Only a replica has it, and only an operator knows their pods. */
+  agents(namespace: string | undefined): Promise<readonly AgentRecord[]>;
 }
 
 /**
@@ -147,6 +150,12 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     method: 'GET',
     topic: 'usage history',
     parseBody: parseUsageRows,
+  },
+  agents: {
+    ...getWithoutInput('/v1/agents', 'agents'),
+    toPath: (namespace) => `/v1/agents?${new URLSearchParams(namespace === undefined ? {} : { namespace })}`,
+    parseRequest: (query) => ({ input: query.get('namespace') ?? undefined }),
+    parseBody: parseAgentRecords,
   },
 };
 

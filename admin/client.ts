@@ -54,6 +54,8 @@ export function sendAction<Action extends AdminAction>(
 ): Promise<ViewResponse> {
   const { method, isRaw, toPath } = ROUTES[action];
   const [get, post] = isRaw ? [getRawView, postRawAction] : [getView, postAction];
+  // The list of agents reads days of usage.
+  if (action === 'agents') return getView(base, toPath(input), USAGE_TIMEOUT_MS);
   return (method === 'GET' ? get : post)(base, toPath(input));
 }
 

@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
+import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 
 let flyball: Installation;
@@ -47,6 +48,25 @@ describe('where traffic is denied by default', () => {
     expect(printed).toContain('Phase:          Succeeded');
   }, 90_000);
 
+  it('a pod that cannot reach the control plane has an event with the rule to add, and the doctor mends it', async () => {
+    await flyball.apply('hidden.yaml');
+    const events = [
+      'get',
+      'events',
+      '-n',
+      'claw',
+      '--field-selector=reason=ControlPlaneHidden',
+      '-o',
+      'jsonpath={.items[*].message}',
+    ];
+    await expect
+      .poll(() => flyball.kubectl(...events), { timeout: 120_000, interval: 1_000 })
+      .toMatch(/NetworkPolicy claw blocks egress .* kubectl apply -f -/);
+    await new Doctor(flyball.cluster).fix('control-plane-hidden');
+    await flyball.kubectl('wait', '--for=condition=Ready', 'pod/claw', '-n', 'claw', '--timeout=120s');
+    await flyball.kubectl('delete', 'pod/claw', '-n', 'claw');
+  }, 300_000);
+
   it('agents start with sidecars, and their policy is enforced', async () => {
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], policyOfPage());
     await flyball.apply('agents.yaml');
@@ -66,6 +86,11 @@ describe('where traffic is denied by default', () => {
     expect(seen).toMatchObject({ over: 0 });
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
+
+  it('the agents are on record, with their pods, policy and last call', async () => {
+    const listed = await flyball.kubectl('flyball', 'agents', '-n', 'agents');
+    expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
+  }, 60_000);
 
   it('an unrelated pod reaches metrics and the operator, but not the data of etcd', async () => {
     const component = 'app.kubernetes.io/component';

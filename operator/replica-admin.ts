@@ -19,6 +19,7 @@ type Stores = {
   readonly approvals: { readonly keeper: ApprovalKeeper };
   readonly budgets: BudgetRegister;
   readonly budgetRules: readonly LimitRule[];
+  readonly pageData: Pick<ReplicaAdmin, 'agents'>;
 };
 
 /** Reads `budgetRules` again for each search. */
@@ -56,5 +57,6 @@ export function createReplicaAdmin(
     budgetHistory: () => budgets.history(),
     changeBudget: (action) => budgets.act(action),
     usage: (query) => history.query(query),
+    agents: (namespace) => replica.pageData.agents(namespace),
   };
 }

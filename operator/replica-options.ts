@@ -7,6 +7,7 @@ import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { ControlMetrics } from './metrics.ts';
+import type { RecordedPod } from './page/agent-records.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = {
@@ -21,6 +22,8 @@ export type ControlReplicaOptions = {
   readonly source: PolicySource;
   /** Default: `by-use`. */
   readonly budgetShares?: BudgetShares;
+  /** The pods of agents. Only an operator has them. */
+  readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;

@@ -39,6 +39,7 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss'> & {
   readonly log: Log;
   /** The telemetry that holds the other metrics of this process; a new one by default. */
   readonly telemetry?: Telemetry;
+  readonly agentPods?: ControlReplicaOptions['agentPods'];
   /** Additional readiness checks. */
   readonly checks?: () => readonly ReadinessCheck[];
   /** The web page. If omitted, the replica serves none. */
@@ -127,6 +128,7 @@ async function start(
     metrics,
     toCommand,
     onBudgetLoss,
+    agentPods: parts.agentPods,
   });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);

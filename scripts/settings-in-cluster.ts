@@ -27,6 +27,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   namespace: { injected: 'the namespace of the pod' },
   namespaceLabels: { injected: 'the labels of that namespace' },
   agent: { annotation: 'agent' },
+  agentAlias: { injected: 'the name of the run, if the agent has [another](#agent-names)' },
   agents: { injected: 'the one agent of the pod' },
   user: { none: 'a pod could pose as any verified user; send a token or the header `flyball-user`' },
   userKeys: { value: 'sidecar.userKeys' },

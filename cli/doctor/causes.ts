@@ -42,6 +42,11 @@ export const CONSEQUENCES: readonly Consequence[] = [
   { cause: 'webhook-distrusted', effects: NO_INJECTION },
   { cause: 'crd-old', effects: ['field-dropped'], when: isOfItsKind },
   { cause: 'label-misspelt', effects: ['namespace-not-labelled'], when: atOnePlace },
+  {
+    cause: 'control-plane-hidden',
+    effects: ['sidecar-not-ready', 'sidecar-not-connected'],
+    when: atOnePlace,
+  },
   { cause: 'sidecar-out-of-memory', effects: ['sidecar-not-ready'], when: atOnePlace },
 ];
 

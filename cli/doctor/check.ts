@@ -2,6 +2,7 @@
 
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
+import type { NetworkPolicy } from '../../operator/kube/pods/control-route.ts';
 import type {
   EndpointSlice,
   LabelledResource,
@@ -35,7 +36,7 @@ export type ClusterSnapshot = {
   readonly statefulSets: readonly WorkloadResource[];
   readonly endpointSlices: readonly EndpointSlice[];
   readonly webhookConfigurations: readonly WebhookConfiguration[];
-  readonly networkPolicies: readonly LabelledResource[];
+  readonly networkPolicies: readonly NetworkPolicy[];
   readonly resourceQuotas: readonly ResourceQuota[];
   readonly limitRanges: readonly LimitRange[];
   readonly nodeLeases: readonly NodeLease[];

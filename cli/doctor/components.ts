@@ -1,6 +1,7 @@
 // Finds Flyball's components and the governed pods in a cluster, and builds commands that change them.
 
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { workloadOf } from '../../operator/kube/pods/pod-workload.ts';
 import type { ClusterSnapshot } from './check.ts';
 import type {
   ContainerStatus,
@@ -107,16 +108,6 @@ export function governedPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly G
     const { image = '' } = sidecar as { readonly image?: string };
     return [{ pod, image, status: pod.status?.initContainerStatuses?.find(({ name }) => name === SIDECAR) }];
   });
-}
-
-/** The workload that owns a pod, as kubectl names it: TYPE/NAME. */
-export function workloadOf({ metadata }: PodResource): string {
-  const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
-  if (owner === undefined) return `pod/${metadata.name}`;
-  const hash = metadata.labels?.['pod-template-hash'];
-  return owner.kind === 'ReplicaSet' && hash !== undefined && owner.name.endsWith(`-${hash}`)
-    ? `deployment/${owner.name.slice(0, -hash.length - 1)}`
-    : `${owner.kind.toLowerCase()}/${owner.name}`;
 }
 
 /** Pods of one workload. */

@@ -164,4 +164,7 @@ const SETTINGS: InjectionSettings = {
   otlpSignals: 'all' as const,
   traceRatio: undefined,
   capture: 'off',
+  agentNames: 'stable',
+  // The checks ask only whether a pod would get a sidecar.
+  lateContainers: 'skip',
 };

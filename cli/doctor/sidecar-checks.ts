@@ -2,6 +2,7 @@
 
 import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
+import { findObstacles } from '../../operator/kube/pods/control-route.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
@@ -76,22 +77,36 @@ const notConnected: Check = {
   title:
     'Sidecars run and are connected to no operator: they get no changes of policies, and use their fallback allowances.',
   severity: 'mistake',
-  find: (cluster) => {
-    const views = cluster.replicas.flatMap(({ control }) => control ?? []);
-    const answering = new Set(views.map(({ replica }) => replica));
-    // The sidecars may be connected to a replica that did not answer.
-    if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
-      return [];
-    const connected = new Set(
-      views.flatMap(({ sidecars }) => sidecars.map(({ namespace, name }) => `${namespace}/${name}`)),
-    );
-    return toFindings(
-      governedPods(cluster).filter(
-        ({ pod: { metadata }, status }) =>
-          status?.ready === true && !connected.has(`${metadata.namespace}/${metadata.name}`),
-      ),
+  find: (cluster) =>
+    toFindings(
+      unconnectedPods(cluster).filter(({ status }) => status?.ready === true),
       (pods) => `the sidecars of ${countPods(pods)} are connected to no operator`,
       ({ pods }) => lookAtLog(cluster, pods[0]),
+    ),
+};
+
+const hidden: Check = {
+  name: 'control-plane-hidden',
+  title: "A NetworkPolicy or a pod's DNS keeps sidecars from the control plane.",
+  severity: 'mistake',
+  find: (cluster) => {
+    const [installation] = operatorsOf(cluster);
+    const operator =
+      installation && operatorPods(cluster, installation).find(({ status }) => status?.phase === 'Running');
+    if (installation === undefined || operator === undefined) return [];
+    const host = `${installation.metadata.name}.${installation.metadata.namespace}.svc`;
+    const namespaceLabels = new Map(
+      cluster.namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]),
+    );
+    const running = unconnectedPods(cluster).filter(({ status }) => status?.state?.running !== undefined);
+    return byWorkload(running.map(({ pod }) => pod)).flatMap(({ namespace, workload, pods }) =>
+      findObstacles({ pod: pods[0], operator, host, namespaceLabels, policies: cluster.networkPolicies }).map(
+        ({ problem, fix }) => ({
+          where: `${workload} in ${namespace}`,
+          problem: `the sidecars of ${countPods(pods)} cannot reach the control plane: ${problem}`,
+          fix,
+        }),
+      ),
     );
   },
 };
@@ -126,10 +141,25 @@ const outdated: Check = {
 };
 
 export const SIDECAR_CHECKS: readonly Check[] = [
-  ...[notPulled, outOfMemory, notReady, notConnected, missing, outdated],
+  ...[notPulled, outOfMemory, hidden, notReady, notConnected, missing, outdated],
 ];
 
 type Fix = Pick<CheckFinding, 'fix' | 'note'>;
+
+/** The pods whose sidecars are known to be connected to no operator. */
+function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
+  const views = cluster.replicas.flatMap(({ control }) => control ?? []);
+  const answering = new Set(views.map(({ replica }) => replica));
+  // The sidecars may be connected to a replica that did not answer.
+  if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
+    return [];
+  const connected = new Set(
+    views.flatMap(({ sidecars }) => sidecars.map(({ namespace, name }) => `${namespace}/${name}`)),
+  );
+  return governedPods(cluster).filter(
+    ({ pod: { metadata } }) => !connected.has(`${metadata.namespace}/${metadata.name}`),
+  );
+}
 
 /** The command that waits until the current pods of an operator have ended. */
 function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): string {

@@ -145,7 +145,11 @@ function findPods(resource: unknown): FoundPod[] {
   const path = POD_PATHS[`${apiVersion} ${kind}`];
   const template = path?.reduce<unknown>((value, key) => (isMap(value) ? value[key] : undefined), resource);
   if (path === undefined || !isPod(template)) return [];
-  const { name, namespace } = (isMap(resource.metadata) ? resource.metadata : {}) as Record<string, string>;
+  const {
+    generateName,
+    name = generateName,
+    namespace,
+  } = (isMap(resource.metadata) ? resource.metadata : {}) as Record<string, string>;
   const ownerReferences = [{ kind: String(kind), name: name ?? '', controller: true }];
   const pod =
     path.length === 0 ? template : { ...template, metadata: { ...template.metadata, ownerReferences } };

@@ -3,6 +3,7 @@
 import { ADMIN_COMMANDS } from '../admin-commands.ts';
 import { budget } from '../budgets/command.ts';
 import type { Command, Program } from '../command/command.ts';
+import { clusterAgents } from './agents.ts';
 import { clusterAudit } from './audit.ts';
 import { clusterBackup } from './backup.ts';
 import { inCluster } from './cluster-command.ts';
@@ -22,7 +23,7 @@ export const KUBECTL_FLYBALL: Program = {
   purpose: 'Flyball in the cluster that kubectl uses: the same contexts, credentials and proxies.',
   start: 'kubectl flyball doctor',
   commands: [
-    ...[clusterDoctor, clusterTop, clusterExplain, clusterForget],
+    ...[clusterDoctor, clusterAgents, clusterTop, clusterExplain, clusterForget],
     ...[...ADMIN_COMMANDS, budget].map(inCluster),
     ...[clusterUsage, clusterSuggest, clusterPage],
     clusterBackup,

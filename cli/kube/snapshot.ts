@@ -4,6 +4,7 @@ import { connect } from 'node:tls';
 import { getView } from '../../admin/view-client.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
+import type { NetworkPolicy } from '../../operator/kube/pods/control-route.ts';
 import { createClock } from '../../runtime/clock.ts';
 import type { ClusterSnapshot, ReplicaReport } from '../doctor/check.ts';
 import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/components.ts';
@@ -57,7 +58,7 @@ export async function readSnapshot(kubectl: Kubectl): Promise<ClusterSnapshot> {
     statefulSets: ofKind<WorkloadResource>('StatefulSet'),
     endpointSlices: ofKind<EndpointSlice>('EndpointSlice'),
     webhookConfigurations: ofKind<WebhookConfiguration>('MutatingWebhookConfiguration'),
-    networkPolicies: ofKind<LabelledResource>('NetworkPolicy'),
+    networkPolicies: ofKind<NetworkPolicy>('NetworkPolicy'),
     resourceQuotas: ofKind<ResourceQuota>('ResourceQuota'),
     limitRanges: ofKind<LimitRange>('LimitRange'),
     nodeLeases: (JSON.parse(leases) as { readonly items: readonly NodeLease[] }).items,

@@ -97,6 +97,7 @@ async function start({
     workload: {
       tenant: settings.namespace,
       agent,
+      agentAlias: settings.agentAlias,
       agents,
       user: settings.user,
       pod: podName(settings),

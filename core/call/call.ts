@@ -48,6 +48,8 @@ export type Call = {
   /** Namespace. */
   readonly tenant: string;
   readonly agent: string;
+  /** A second name that stops and policies match: that of one run of the agent. No bucket is keyed by it. */
+  readonly agentAlias?: string | undefined;
   /** True if the agent is configured for this process. Otherwise its name is client-supplied. */
   readonly agentListed: boolean;
   readonly user: string;

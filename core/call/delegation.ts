@@ -6,6 +6,7 @@ export const MAX_DELEGATION_DEPTH = 16;
 /** A caller whose limits are charged for the calls of the agent that it called. The fields are those of its call. */
 export type Payer = {
   readonly agent: string;
+  readonly agentAlias?: string | undefined;
   readonly agentListed: boolean;
   readonly user: string;
   readonly userVerified: boolean;

@@ -5,7 +5,7 @@ import type { KeyTable } from '../key/key-table.ts';
 import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
-import { matchesAny } from '../policy/value/glob.ts';
+import { matchesAgent, matchesAny } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
 import {
@@ -142,7 +142,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   const parts = new Set<ChainPart>(rules.flatMap(({ per }) => per));
   // A verified user and an unverified user with the same name have different keys.
   if (parts.has('user') || parts.has('session')) parts.add('verifiedUser');
-  if (rules.some(({ match }) => match.agents !== undefined)) parts.add('agent');
+  if (rules.some(({ match }) => match.agents !== undefined)) parts.add('agent').add('agentAlias');
   if (rules.some(({ match }) => match.kinds !== undefined)) parts.add('kind');
   if (rules.some(({ match }) => match.kinds?.includes('Tool'))) parts.add('isTool');
   // The model also marks a call as unreadable.
@@ -171,7 +171,7 @@ function matches(rule: LimitRule, call: Call): boolean {
     (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
     (isUnreadable || matchesAny(models, call.model)) &&
     matchesAny(upstreams, call.upstream) &&
-    matchesAny(agents, call.agent)
+    matchesAgent(agents, call)
   );
 }
 

@@ -4,7 +4,14 @@ import type { Call, KeyPart } from '../call/call.ts';
 import type { CallCondition } from '../policy/when/when.ts';
 
 /** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
-export type ChainPart = KeyPart | 'kind' | 'isTool' | 'pathTool' | 'verifiedUser' | 'toolNames';
+export type ChainPart =
+  | KeyPart
+  | 'agentAlias'
+  | 'kind'
+  | 'isTool'
+  | 'pathTool'
+  | 'verifiedUser'
+  | 'toolNames';
 
 /** Conditions to evaluate for a call, in groups whose results fit into the bits of one integer. */
 export type ConditionGroups = readonly (readonly CallCondition[])[];
@@ -77,6 +84,8 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
       return String(isTool(call));
     case 'pathTool':
       return call.pathTool === undefined ? '' : `/${call.pathTool}`;
+    case 'agentAlias':
+      return call.agentAlias ?? '';
     case 'verifiedUser':
       return call.userVerified ? call.user : '';
     // Named access is faster: `call[part]` with many different names is a hash lookup.

@@ -6,7 +6,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
-import { matchesGlob } from '../policy/value/glob.ts';
+import { matchesAgent, matchesGlob } from '../policy/value/glob.ts';
 
 /** The matching stop that lasts longest; undefined if none matches. `runaways` are the runaway ids of the call. */
 export function findStop(
@@ -27,13 +27,17 @@ export function findStop(
 /** A stop of an agent also stops the work that others do for it. */
 function reaches(target: StopTarget, call: Call): boolean {
   if (covers(target, call)) return true;
-  return call.delegation?.payers.some((payer) => covers(target, { ...call, ...payer })) === true;
+  return (
+    call.delegation?.payers.some((payer) =>
+      covers(target, { ...call, ...payer, agentAlias: payer.agentAlias }),
+    ) === true
+  );
 }
 
 function covers({ namespace, agent, user, session, tool }: StopTarget, call: Call): boolean {
   return (
     (namespace === undefined || matchesGlob(namespace, call.tenant)) &&
-    (agent === undefined || matchesGlob(agent, call.agent)) &&
+    (agent === undefined || matchesAgent([agent], call)) &&
     (user === undefined || matchesGlob(user, call.user)) &&
     (session === undefined || matchesGlob(session, call.session)) &&
     (tool === undefined || matchesTool([tool], call.toolNames))

@@ -74,6 +74,11 @@ sidecar:
   # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
   # in quotes. [off|hooks|all]
   capture: 'off'
+  # stable: all runs of a workflow, runner, sandbox or generated Job are one agent. per-run: each is an agent with its
+  # own budgets. See docs/reference/pods.md#agent-names. [stable|per-run]
+  agentNames: stable
+  # Whether containers that a later webhook adds to a pod, such as Dapr's, are governed. [govern|skip]
+  lateContainers: govern
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/reference/files.md#price-table.
   prices: ''
   # Where one operator fetches new list prices for all sidecars, once a day: see docs/guides/limits-and-budgets.md#update-prices. By default nothing is
@@ -82,6 +87,9 @@ sidecar:
   # How limits in dollars treat a model without a price. newest: charge the price of the newest model of its family.
   # family: of the most expensive one. deny: deny the call. [newest|family|deny]
   unpricedModels: newest
+  # What happens to the calls of an agent that no policy selects: see docs/kubernetes/install.md#agents-without-a-policy.
+  # Sidecars of earlier versions allow them. [allow|deny]
+  withoutPolicy: allow
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
   userKeys: ''
   # Issuer (iss) that user tokens must have; by default any.

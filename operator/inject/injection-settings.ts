@@ -68,6 +68,20 @@ export const INJECTION_SETTINGS = {
     default: 'off',
     doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
+  agentNames: {
+    flag: '--sidecar-agent-names',
+    env: 'FLYBALL_SIDECAR_AGENT_NAMES',
+    parser: oneOf(['stable', 'per-run'] as const),
+    default: 'stable',
+    doc: 'Whether all runs of a workflow, runner, sandbox or generated Job are one agent: docs/reference/pods.md#agent-names.',
+  },
+  lateContainers: {
+    flag: '--sidecar-late-containers',
+    env: 'FLYBALL_SIDECAR_LATE_CONTAINERS',
+    parser: oneOf(['govern', 'skip'] as const),
+    default: 'govern',
+    doc: 'Whether containers that are added to a pod after its sidecar, as by the webhook of Dapr, are governed.',
+  },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',

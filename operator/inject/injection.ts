@@ -1,41 +1,29 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
 import {
-  addressOf,
-  isOverriddenUnnamed,
-  isUsed,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
   upstreamProblem,
 } from '../../common/agent-env/base-urls.ts';
-import { containerVariable } from '../../common/agent-env/container-variables.ts';
-import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
-import { UNKNOWN } from '../../core/call/call.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
-import { type CapturePlan, captureAdditions, nativeVariables, planCapture, withHooks } from './capture.ts';
-import {
-  governedVariables,
-  SIDECAR_ORIGIN,
-  type SidecarTarget,
-  setVariables,
-} from './container-environment.ts';
-import { forwardProxyVariables } from './forward-proxy.ts';
+import { type AgentNames, agentNamesOf } from './agent-name.ts';
+import { captureAdditions, planCapture } from './capture.ts';
+import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
+import { takeKeys } from './key-custody.ts';
+import { patchLateContainers } from './late-containers.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
+import type { EnvVariable, Pod } from './pod.ts';
 import {
-  isServerOf,
-  namedVariables,
-  type OwnVariable,
-  type OwnVariables,
-  ownAddress,
-  ownAwsKeys,
-  ownProxy,
-} from './own-variables.ts';
-import type { Container, EnvVariable, Pod, PodOwner } from './pod.ts';
-import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
+  POD_KEYS,
+  type PodKeyValues,
+  type ReadPodKeys,
+  readPodKey,
+  readPodKeys,
+  settingVariables,
+} from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
@@ -67,13 +55,7 @@ export type Injection =
   /** The pod is rejected. `problem` says what is wrong, and how to fix it. */
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Kubernetes names may be longer than agent names. */
-const MAX_LENGTH = 63;
-
-/** The template hash labels of Deployments and of Argo Rollouts. */
-const HASH_LABELS = ['pod-template-hash', 'rollouts-pod-template-hash'];
-
-/** Decides about one pod. The patch keeps all of the pod's fields, and a pod that has a sidecar is skipped. */
+/** Decides about one pod. The patch keeps all of the pod's fields, and adds no second sidecar. */
 export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
   const podKeys = readPodKeys(pod);
   if (podKeys.kind === 'invalid') return { kind: 'refused', problem: podKeys.problem };
@@ -82,6 +64,7 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
   if (!requested.value)
     return { kind: 'skipped', reason: 'no label or annotation asks for it', warnings: [] };
   return (
+    completeInjection(pod, podKeys.values, settings) ??
     findObstacle(pod, place) ??
     findDisguise(pod, podKeys.values.upstreams, settings.providers) ??
     findUnknownProvider(
@@ -109,6 +92,33 @@ function isRequested(
   return { kind: 'valid', value: label?.value === 'enabled' };
 }
 
+/** For a pod that has its sidecar: governs the containers that were added since. Undefined for any other pod. */
+function completeInjection(
+  pod: Pod,
+  podKeys: PodKeyValues,
+  settings: InjectionSettings,
+): Injection | undefined {
+  const inits = pod.spec.initContainers ?? [];
+  const position = inits.findIndex(
+    ({ name, restartPolicy }) => name === SIDECAR && restartPolicy === 'Always',
+  );
+  if (position < 0) return undefined;
+  const late =
+    settings.lateContainers === 'govern'
+      ? patchLateContainers(pod, position, podKeys, settings.providers)
+      : undefined;
+  if (late === undefined) return { kind: 'skipped', reason: 'the pod has one already', warnings: [] };
+  const ungoverned = [pod.metadata?.annotations?.[UNGOVERNED], ...late.ungoverned].filter(Boolean).join('; ');
+  return {
+    kind: 'injected',
+    patch: [
+      ...(late.ungoverned.length > 0 ? annotate(pod, { [UNGOVERNED]: ungoverned }) : []),
+      ...late.patch,
+    ],
+    warnings: [...late.ungoverned, ...late.warnings],
+  };
+}
+
 /** Finds a reason why the pod cannot get the requested sidecar. */
 function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): Injection | undefined {
   const skipped = (reason: string, warnings = [`no sidecar: ${reason}`]): Injection => ({
@@ -116,8 +126,6 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
     reason,
     warnings,
   });
-  if (spec.initContainers?.some(({ name, restartPolicy }) => name === SIDECAR && restartPolicy === 'Always'))
-    return skipped('the pod has one already', []);
   if ([...(spec.initContainers ?? []), ...spec.containers].some(({ name }) => name === SIDECAR))
     return { kind: 'refused', problem: `a container is called ${SIDECAR}, as the sidecar is: rename it` };
   if (namespace === 'kube-system') return skipped('pods of kube-system are left alone');
@@ -160,29 +168,27 @@ function inject(
   podKeys: ValidPodKeys,
 ): Injection {
   const { spec, metadata } = pod;
-  const agent = podKeys.values.agent ?? agentNameOf(pod);
+  const { agent: named } = podKeys.values;
+  const names =
+    named === undefined ? agentNamesOf(pod, settings.agentNames) : { agent: named, alias: undefined };
   const { capture: mode = settings.capture, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
   const capture = planCapture(mode, spec.volumes ?? [], upstreamCa !== undefined);
   const originals = new ContainerVariables();
-  const { led, additions } = patchContainers(
-    pod,
-    providersBeside(settings.providers, podKeys.values.upstreams),
-    { ...podKeys.values, agent, capture },
-    originals,
-  );
+  const providers = providersBeside(settings.providers, podKeys.values.upstreams);
+  const choices = { ...podKeys.values, agent: names.agent, capture, providers };
+  const { ungoverned, additions, ...led } = patchAllContainers(pod, choices, originals);
   const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
   if (resources.kind === 'no-room')
     return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };
   const volumes = sidecarVolumes((spec.volumes ?? []).map(({ name }) => name));
   const sidecar = sidecarContainer(settings, volumes, [
-    ...podVariables(pod, place, agent),
+    ...podVariables(pod, place, names),
     ...webhookVariables(podKeys.values.taskWebhooks),
     ...settingVariables(pod),
     ...additions.env,
     ...originals.variables,
   ]);
   const volumeMounts = [...sidecar.volumeMounts, ...additions.mounts];
-  const ungoverned = led.flatMap((each) => each.ungoverned);
   const evictable = [metadata?.annotations?.[EVICTABLE], volumes.state.name, capture?.volume]
     .filter(Boolean)
     .join(',');
@@ -193,7 +199,7 @@ function inject(
         ...(ungoverned.length > 0 && { [UNGOVERNED]: ungoverned.join('; ') }),
         [EVICTABLE]: evictable,
       }),
-      ...led.flatMap(({ patch }) => patch),
+      ...led.patch,
       ...resources.patch,
       ...putFirst('volumes', spec.volumes, [volumes.identity, volumes.state, ...additions.volumes]),
       ...putFirst('initContainers', spec.initContainers, [
@@ -203,7 +209,7 @@ function inject(
     warnings: [
       ...podKeys.warnings,
       ...ungoverned,
-      ...led.flatMap(({ warnings }) => warnings),
+      ...led.warnings,
       ...additions.warnings,
       ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SHARED_PROCESSES] : []),
     ],
@@ -211,66 +217,46 @@ function inject(
 }
 
 /** Tells the sidecar whose calls it governs, and where they go. */
-function podVariables({ metadata }: Pod, { namespaceLabels }: InjectionPlace, agent: string): EnvVariable[] {
+function podVariables(
+  { metadata }: Pod,
+  { namespaceLabels }: InjectionPlace,
+  { agent, alias }: AgentNames,
+): EnvVariable[] {
   const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = namespaceLabels;
   const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
   return [
     { name: 'FLYBALL_AGENT', value: agent },
     { name: 'FLYBALL_AGENTS', value: agent },
+    ...(alias === undefined ? [] : [{ name: 'FLYBALL_AGENT_ALIAS', value: alias }]),
     ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
     ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
     ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
   ];
 }
 
-/** What the pod's keys say, with the defaults that every container needs. */
-type PodChoices = Omit<ValidPodKeys['values'], 'capture'> & {
-  readonly agent: string;
-  readonly capture: CapturePlan | undefined;
-};
-
-/** The patch of each container, and the keys and CAs that the sidecar takes over from the containers. */
-function patchContainers(
+/** The patch of the containers, and the keys and CAs that the sidecar takes over from them. */
+function patchAllContainers(
   { spec }: Pod,
-  providers: readonly ProviderAddress[],
-  podKeys: PodChoices,
+  choices: PodChoices & Pick<PodKeyValues, 'upstreamCa'>,
   originals: ContainerVariables,
 ) {
-  const { capture } = podKeys;
-  const route = ({ path, container }: ContainerPlace) => ({
-    path,
-    container,
-    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys, originals),
-  });
-  const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
-  const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
+  const { capture, providers, providerKeys: entries = new Map() } = choices;
+  const inits = placesOf('initContainers', spec.initContainers ?? []);
+  const places = [...placesOf('containers', spec.containers), ...inits];
   const volumes = spec.volumes ?? [];
-  const keys = takeKeys({ entries: podKeys.providerKeys ?? new Map(), providers, containers, volumes });
+  const { keys, ...patches } = patchContainers(places, choices, originals, (containers) =>
+    takeKeys({ entries, providers, containers, volumes }),
+  );
   const cas = takeCas(
-    containers.map(({ container }) => container),
+    places.map(({ container }) => container),
     volumes,
-    podKeys.upstreamCa,
+    choices.upstreamCa,
     capture !== undefined,
   );
-  const led = containers.map((routed) => {
-    const { path, container, addresses, warnings } = routed;
-    const governed = governedVariables(container, providers, {
-      agent: podKeys.agent,
-      addresses,
-      named: podKeys.upstreams,
-    });
-    const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
-    const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
-    const native = capture && nativeVariables(container, governed.variables, capture);
-    const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
-    const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
-    return {
-      patch: capture ? withHooks(path, container, capture, patch) : patch,
-      ungoverned: [...warnings, ...[proxied, native].flatMap((each) => each?.warnings ?? [])],
-      warnings: [...governed.warnings, ...describeUnnamedAws(container, providers, podKeys)],
-    };
-  });
-  return { led, additions: joinAdditions(keys, cas, capture ? captureAdditions(capture) : NO_ADDITIONS) };
+  return {
+    ...patches,
+    additions: joinAdditions(keys, cas, capture ? captureAdditions(capture) : NO_ADDITIONS),
+  };
 }
 
 const SHARED_PROCESSES =
@@ -288,96 +274,6 @@ function annotate({ metadata }: Pod, annotations: LabelSet): JsonPatchOperation[
   }));
 }
 
-type ContainerPlace = { readonly path: readonly (string | number)[]; readonly container: Container };
-
-function placesOf(list: string, containers: readonly Container[]): ContainerPlace[] {
-  return containers.map((container, position) => ({ path: ['spec', list, position], container }));
-}
-
-/** The standard providers, and the optional ones that the container or an annotation names. */
-function usedBy(
-  container: Container,
-  providers: readonly ProviderAddress[],
-  { upstreams, providerKeys }: Pick<PodChoices, 'upstreams' | 'providerKeys'>,
-): ProviderAddress[] {
-  const env = namedVariables(container);
-  const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
-  return providers
-    .filter(
-      (provider) =>
-        provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
-    )
-    .filter((provider) => !isServerOf(container, provider));
-}
-
-/** Warns of a container that shows that it uses Bedrock, but none of whose endpoints there is overridden. */
-function describeUnnamedAws(
-  container: Container,
-  providers: readonly ProviderAddress[],
-  podKeys: PodChoices,
-): string[] {
-  const signed = providers.filter(({ isSigned }) => isSigned);
-  if (podKeys.capture !== undefined || usedBy(container, signed, podKeys).length > 0) return [];
-  const { name } = signed.find((provider) => isUsed(provider, namedVariables(container))) ?? {};
-  const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
-  return name === undefined
-    ? []
-    : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
-}
-
-/** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
-function routeProviders(
-  container: Container,
-  known: readonly ProviderAddress[],
-  { upstreams, capture }: Pick<PodChoices, 'upstreams' | 'capture'>,
-  originals: ContainerVariables,
-): Pick<SidecarTarget, 'addresses'> &
-  Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
-  const proxy = ownProxy(container);
-  if (proxy.kind === 'unknown')
-    return {
-      addresses: {},
-      routes: {},
-      warnings: [`${notGoverned(container)} ${proxy.problem}; take it whole from a Secret`],
-    };
-  const providers = known.map((provider) => {
-    const isAnnotated = upstreams?.has(provider.name) === true;
-    const own: OwnVariables = isAnnotated
-      ? { kind: 'known', variables: [] }
-      : ownAddress(container, provider, SIDECAR_ORIGIN);
-    return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
-  });
-  const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
-  const awsKeys = mayCallAws(known, capture) ? ownAwsKeys(container) : [];
-  const all = [...variables, ...proxy.variables, ...awsKeys];
-  const number = all.length === 0 ? 0 : originals.numberOf(all);
-  const addresses: Record<string, string> = {};
-  const routes: Record<string, ProviderRoute> = {};
-  const warnings: string[] = [];
-  for (const { provider, own, api } of providers) {
-    const usual = { address: provider, baseUrl: '' };
-    if (own.kind === 'known') {
-      const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
-      routes[provider] = own.variables.length === 0 ? usual : further;
-      addresses[provider] = routes[provider].address;
-    } else if (own.problem === undefined) routes[provider] = usual;
-    else {
-      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
-      warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
-    }
-  }
-  return { addresses, routes, warnings };
-}
-
-/** A captured call to Bedrock needs no endpoint in the container's variables. */
-function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | undefined): boolean {
-  return capture !== undefined || used.some(({ isSigned }) => isSigned);
-}
-
-function notGoverned({ name }: Container, target = 'any provider'): string {
-  return `calls of the container ${name} to ${target} are not governed, because`;
-}
-
 /** Formats labels for the sidecar, sorted. No variable if there are no labels. */
 function labelVariable(name: string, labels: LabelSet): EnvVariable[] {
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
@@ -391,46 +287,4 @@ function putFirst(
 ): JsonPatchOperation[] {
   if (present == null) return [{ op: 'add', path: pointer('spec', list), value: values }];
   return values.toReversed().map((value) => ({ op: 'add', path: pointer('spec', list, 0), value }));
-}
-
-/** The name of the pod's workload, or of the pod itself if it has none. */
-export function agentNameOf({ metadata }: Pod): string {
-  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
-  const name =
-    owner === undefined
-      ? (metadata?.name ?? metadata?.generateName)
-      : workloadOf(owner, metadata?.labels ?? {});
-  return (name ?? UNKNOWN).slice(0, MAX_LENGTH).replace(/[-.]+$/, '');
-}
-
-/** Strips generated suffixes: the template hash from a ReplicaSet, and the scheduled minute from a CronJob's Job. */
-function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
-  const hash = HASH_LABELS.flatMap((key) => labels[key] ?? []).find((each) => name.endsWith(`-${each}`));
-  if (kind === 'ReplicaSet' && hash !== undefined) return name.slice(0, -hash.length - 1);
-  return kind === 'Job' ? name.replace(/-\d{8}$/, '') : name;
-}
-
-/** The original variables of containers. Containers with equal variables share a number. */
-class ContainerVariables {
-  readonly #containers: (readonly OwnVariable[])[] = [];
-
-  /** The number of a container with these variables, from 1. */
-  numberOf(variables: readonly OwnVariable[]): number {
-    const known = this.#containers.findIndex((each) => JSON.stringify(each) === JSON.stringify(variables));
-    return known < 0 ? this.#containers.push(variables) : known + 1;
-  }
-
-  /** The same variables, renamed for the sidecar's environment. */
-  get variables(): EnvVariable[] {
-    if (this.#containers.length === 0) return [];
-    const renamed = this.#containers.flatMap((variables, index) =>
-      variables.flatMap(([name, definitions]) =>
-        definitions.map((definition, source) => ({
-          name: containerVariable(index + 1, name, source + 1),
-          ...definition,
-        })),
-      ),
-    );
-    return [{ name: 'FLYBALL_CONTAINERS', value: String(this.#containers.length) }, ...renamed];
-  }
 }

@@ -48,13 +48,9 @@ export type KeyRequest = {
 };
 
 /** The Secrets are optional: the pod starts without them, and the sidecar gets the keys once they exist. */
-export function takeKeys({ entries, providers, containers, volumes }: KeyRequest): KeyCustody {
-  const keys = providers.flatMap((provider): Key[] => {
-    const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
-    if (secret === undefined || entry === undefined) return [];
-    const key = { provider, secret, entry };
-    return [{ ...key, route: routeOf(key, containers) }];
-  });
+export function takeKeys(request: KeyRequest): KeyCustody {
+  const { containers, volumes } = request;
+  const keys = keysOf(request).map((key) => ({ ...key, route: routeOf(key, containers) }));
   if (keys.length === 0) return { ...NO_ADDITIONS, placeholdersOf: () => [] };
   const name = freeName(
     'flyball-keys',
@@ -74,6 +70,31 @@ export function takeKeys({ entries, providers, containers, volumes }: KeyRequest
     ],
     placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
   };
+}
+
+/**
+ * For containers that join a pod whose sidecar holds the keys already; `held` is its FLYBALL_PROVIDER_KEYS. No key gets
+ * another address.
+ */
+export function shareKeys(request: KeyRequest, held: string): KeyCustody {
+  const { containers, volumes } = request;
+  const addresses = held.split(',').map((file) => file.split('=')[0]);
+  const keys = keysOf(request).map((key) => {
+    const routes = containers.flatMap((routed) => routed.routes[key.provider.name] ?? []);
+    return { ...key, route: routes.find(({ address }) => addresses.includes(address)) };
+  });
+  return {
+    ...NO_ADDITIONS,
+    warnings: containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+    placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
+  };
+}
+
+function keysOf({ entries, providers }: KeyRequest): Omit<Key, 'route'>[] {
+  return providers.flatMap((provider) => {
+    const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
+    return secret === undefined || entry === undefined ? [] : [{ provider, secret, entry }];
+  });
 }
 
 /** The path names the Secret and its entry, so the sidecar can report them if the file is missing. */

@@ -128,10 +128,12 @@ export const POD_KEYS = {
   },
 } as const satisfies Readonly<Record<string, PodKey>>;
 
+export type PodKeyValues = Partial<SettingsOf<typeof POD_KEYS>>;
+
 export type ReadPodKeys =
   | {
       readonly kind: 'valid';
-      readonly values: Partial<SettingsOf<typeof POD_KEYS>>;
+      readonly values: PodKeyValues;
       /** Warnings about unknown annotations under `flyball.dev/`. */
       readonly warnings: readonly string[];
     }

@@ -34,6 +34,13 @@ const READ_BOUNDS: Right = {
   verbs: ['list', 'watch'],
 };
 
+/** Optional too. Without it, no event names the NetworkPolicy that keeps a sidecar from the control plane. */
+const LIST_NETWORK_POLICIES: Right = {
+  group: 'networking.k8s.io',
+  resources: ['networkpolicies'],
+  verbs: ['list'],
+};
+
 /** Optional too. Without it, users cannot sign in to the page. */
 const REVIEW_ACCESS: Right = {
   group: 'authorization.k8s.io',
@@ -52,6 +59,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: '', resources: ['pods', 'namespaces'], verbs: read },
       READ_BOUNDS,
       READ_NODES,
+      LIST_NETWORK_POLICIES,
       { group: '', resources: ['configmaps'], verbs: ['create'] },
       { group: '', resources: ['configmaps'], names: [CA_CONFIG_MAP], verbs: ['patch', 'delete'] },
       { group: '', resources: ['events'], verbs: ['create'] },
@@ -83,7 +91,7 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
   const { cluster, own } = rightsOf(installed);
   const wanted = [
     ...cluster
-      .filter((right) => right !== READ_BOUNDS && right !== READ_NODES && right !== REVIEW_ACCESS)
+      .filter((right) => ![READ_BOUNDS, READ_NODES, LIST_NETWORK_POLICIES, REVIEW_ACCESS].includes(right))
       .flatMap((right) => toQuestions(right)),
     // Earlier charts have no uninstall hook.
     ...own

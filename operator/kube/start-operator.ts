@@ -26,6 +26,7 @@ import type { OperatorSettings } from './operator-settings.ts';
 import { createClusterPage } from './page/cluster-page.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
+import { reportHiddenControl } from './pods/hidden-control.ts';
 import { PodAccess } from './pods/pod-access.ts';
 import { PodIdentities } from './pods/pod-identity.ts';
 import { ClusterPolicies } from './policies/cluster-policies.ts';
@@ -112,6 +113,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       page,
       source: policies,
       policiesRead: () => undefined,
+      agentPods: () => watch.agentPods(),
       checks: () => [checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
     },
@@ -119,6 +121,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
+  reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
   startStatus({ client, clock, log, events, policies, watch, store, state: () => replica.state }, lifecycle);
   return replica.address;
 }

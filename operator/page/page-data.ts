@@ -1,5 +1,6 @@
 // Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
+import type { Admin } from '../../admin/admin.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
 import type { PageSource } from '../../page/server/page-source.ts';
 import { readUsage } from '../../wire/usage-message.ts';
@@ -9,6 +10,7 @@ import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { type SidecarStream, toResponse, type UsageOrActivity } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
+import { listAgents } from './agent-records.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
 
@@ -17,6 +19,7 @@ const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
 
 export class PageData {
   readonly source: PageSource;
+  readonly agents: Admin['agents'];
   readonly #history: ReplicaHistory;
   readonly #board = new ActivityBoard();
   readonly #limits: LimitExchange;
@@ -34,6 +37,14 @@ export class PageData {
       own: () => toAllLimits(shards),
       members: () => [...(replica.state.cluster?.members.keys() ?? [])],
     });
+    this.agents = async (namespace) => {
+      const live = {
+        pods: options.agentPods?.() ?? [],
+        policies: shards.policies,
+        activity: this.#board.agents,
+      };
+      return listAgents({ ...live, history: history.reader, clock: options.clock }, namespace);
+    };
     this.source = createPageSource(replica, {
       ...options,
       history: this.#history.reader,

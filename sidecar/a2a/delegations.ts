@@ -225,6 +225,7 @@ function toPayer(value: unknown): Payer | undefined {
     user,
     session,
     policies: policies.filter((label) => typeof label === 'string'),
+    ...(isId(value.agentAlias) && { agentAlias: value.agentAlias }),
     agentListed: value.agentListed === true,
     userVerified: value.userVerified === true,
     podSession: value.podSession === true,

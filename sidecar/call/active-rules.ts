@@ -16,6 +16,8 @@ import type { Clock } from '../../runtime/clock.ts';
 /** What the policies of one revision say about the agents of this process. */
 export type PlannedPolicies = PolicySet & {
   readonly stops?: readonly Stop[];
+  /** True if no policy selects the agents. */
+  readonly isUnselected?: boolean;
   /** Undefined unless a policy detects runaways. */
   readonly anomaly?: AnomalyPlan | undefined;
   /** The policies of agents that may call this one. */
@@ -54,6 +56,14 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
  */
 export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
 
+/** It is a stop, so that it reaches all that a stop does: held and open calls, sockets, tunnels and tools. */
+const UNSELECTED: Stop = {
+  target: {},
+  untilMs: Number.POSITIVE_INFINITY,
+  by: 'the chart value sidecar.withoutPolicy',
+  reason: 'no policy selects this agent. Apply a RateLimitPolicy that selects its pod',
+};
+
 /** Answers what applies now. Before the first policies, the revision is 0 and there are no rules. */
 export class ActiveRules {
   /** An admission step judges tools whatever the rules say. Set before the first call. */
@@ -64,6 +74,7 @@ export class ActiveRules {
   #policies = toActivePolicies({ revision: 0, rules: [], tools: [] });
   #stops: readonly Stop[] = [];
   #readingFingerprint = '';
+  #needsPolicy = false;
 
   constructor(clock: Pick<Clock, 'wallMs'>) {
     this.#clock = clock;
@@ -133,9 +144,20 @@ export class ActiveRules {
     this.#changed();
   }
 
+  /** If true, every call is denied while no policy selects the agents. */
+  requirePolicy(needsPolicy: boolean): void {
+    if (needsPolicy === this.#needsPolicy) return;
+    this.#needsPolicy = needsPolicy;
+    this.#changed();
+  }
+
   #changed(): void {
-    const { stops = [], tools, rules } = this.#policies;
-    this.#stops = [stops, ...this.#bySource.values()].flat();
+    const { stops = [], tools, rules, isUnselected } = this.#policies;
+    this.#stops = [
+      stops,
+      ...this.#bySource.values(),
+      this.#needsPolicy && isUnselected ? [UNSELECTED] : [],
+    ].flat();
     const read = [
       tools,
       rules.filter((rule) => isAboutTools(rule) || rule.cheaperModels !== undefined),

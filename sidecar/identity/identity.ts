@@ -6,6 +6,8 @@ import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 export type Workload = {
   readonly tenant: string;
   readonly agent: string;
+  /** See `Call.agentAlias`. It belongs to `agent` alone. */
+  readonly agentAlias?: string | undefined;
   /**
    * The agent names that a base URL may contain; undefined = any, in bounded number (agent-roster.ts). Each name has
    * its own buckets, so unlimited names would mean unlimited quota.
@@ -19,9 +21,17 @@ export type Workload = {
 /**
  * The agent that a base URL names, or else the process's agent. Names that are not allowed must already be rejected.
  */
-export function agentOf(workload: Workload, named: string | undefined): Pick<Call, 'agent' | 'agentListed'> {
+export function agentOf(
+  workload: Workload,
+  named: string | undefined,
+): Pick<Call, 'agent' | 'agentAlias' | 'agentListed'> {
   const agent = named ?? workload.agent;
-  return { agent, agentListed: workload.agents?.has(agent) ?? agent === workload.agent };
+  const isOwn = agent === workload.agent;
+  return {
+    agent,
+    agentAlias: isOwn ? workload.agentAlias : undefined,
+    agentListed: workload.agents?.has(agent) ?? isOwn,
+  };
 }
 
 /**

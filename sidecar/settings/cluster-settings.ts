@@ -1,10 +1,11 @@
-// Prices and user keys. In a cluster the control plane sends them, because a pod that chose its own could make its
-// calls free or act as any user.
+// Prices, user keys, and whether an agent needs a policy. In a cluster the control plane sends them, because a pod that
+// chose its own could make its calls free or act as any user.
 
 import type { PriceUpdate } from '../../common/prices/price-update.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/prices/price-table.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { oneOf } from '../../runtime/setting-parsers.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
@@ -16,7 +17,14 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
   SIDECAR_SETTINGS;
-const TEXT_SETTINGS = { unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
+/** Only a control plane can set it. The flag is its key for `readSettings`, and no command has it. */
+const withoutPolicy = {
+  flag: '--without-policy',
+  parser: oneOf(['allow', 'deny'] as const),
+  default: 'allow',
+  doc: 'What happens to the calls of an agent that no policy selects.',
+} as const;
+const TEXT_SETTINGS = { withoutPolicy, unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
 
 /** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
 export const CLUSTER_SETTINGS = { prices, userKeys, ...TEXT_SETTINGS };
@@ -90,7 +98,7 @@ export async function watchClusterSettings(
   own: SidecarSettings,
   parts: PriceParts,
   control: SentByControl | undefined,
-  context: PriceContext,
+  context: PriceContext & { requirePolicy(needsPolicy: boolean): void },
 ): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
   const { clock } = context;
   const { prices, takeSent } = await openPrices(own, parts, context);
@@ -99,6 +107,7 @@ export async function watchClusterSettings(
   let tokens = ownTokens;
   control?.sent.onChange((text) => {
     const cluster = parseClusterSettings(text);
+    context.requirePolicy(cluster.withoutPolicy === 'deny');
     takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
     const keys = own.userKeys === undefined ? cluster.userKeys : undefined;
     tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);

@@ -125,6 +125,11 @@ export const SIDECAR_SETTINGS = {
     parser: name(),
     doc: 'The agent of calls whose path names none; by default the name of the command or its script (run), or unknown (serve).',
   },
+  agentAlias: {
+    env: 'FLYBALL_AGENT_ALIAS',
+    parser: name(),
+    doc: 'serve: a second name of the agent, which stops and policies match too. Injection sets it to the name of the run.',
+  },
   agents: {
     flag: '--agents',
     env: 'FLYBALL_AGENTS',

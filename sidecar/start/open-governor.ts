@@ -1,7 +1,7 @@
 // Sets up the part of a sidecar that decides: the governor, the admission steps and the policy watch.
 
 import { planPayerPolicies } from '../../core/policy/delegated-rules.ts';
-import { planStops } from '../../core/policy/plan.ts';
+import { planStops, selects } from '../../core/policy/plan.ts';
 import { planInSteps } from '../../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
@@ -109,7 +109,8 @@ export async function watchPolicies(
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
       saved.prepare(planned.rules, before.revision === 0);
-      governor.apply({ ...planned, stops, anomaly, payerPolicies });
+      const isUnselected = !load.policies.some((policy) => selects(policy, agent, reach));
+      governor.apply({ ...planned, stops, anomaly, payerPolicies, isUnselected });
       targets.edits.take(load, revision);
       logPriorities(log, before.priorities, governor.active.policies.priorities);
     }

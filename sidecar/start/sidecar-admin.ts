@@ -24,7 +24,7 @@ export type SidecarAdminParts = {
 export function createSidecarAdmin(
   { stops, keeper, budgets }: SidecarAdminParts,
   history: HistoryReader | undefined,
-): Admin {
+): Omit<Admin, 'agents'> {
   return {
     stops: () => stops.listStopsNeedingCode(),
     stopHistory: async () => stops.stopFileActions,

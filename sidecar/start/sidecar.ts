@@ -93,7 +93,11 @@ async function start(
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
   const governorParts = await openGovernor(settings, parts, { ...context, saved });
   const { governor, control } = governorParts;
-  const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
+  const { prices, userTokens } = await watchClusterSettings(settings, parts, control, {
+    clock,
+    lifecycle,
+    requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),
+  });
   const records = openCallRecords({
     clock,
     lifecycle,

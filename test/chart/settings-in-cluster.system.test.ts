@@ -49,6 +49,7 @@ const VALUES = {
   sidecar: {
     prices: PRICES,
     unpricedModels: 'deny',
+    withoutPolicy: 'deny',
     userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
     userTokenHeader: 'x-who',
     userClaim: 'email',
@@ -81,7 +82,11 @@ function install(values: object, given: typeof ANNOTATIONS) {
     Object.entries(given).map(([name, value]) => [POD_KEYS[name as keyof typeof POD_KEYS].key, value]),
   );
   const containers = [{ name: 'agent', env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }] }];
-  const pod: Pod = { metadata: { labels: { app: 'coder' }, annotations }, spec: { containers } };
+  const ownerReferences = [{ kind: 'Workflow', name: 'report-x7k2p', controller: true }];
+  const pod: Pod = {
+    metadata: { labels: { app: 'coder' }, annotations, ownerReferences },
+    spec: { containers },
+  };
   const injection = injectSidecar(
     pod,
     PLACE,
@@ -104,7 +109,7 @@ describe('in a cluster', () => {
     // The operator fetches prices for all sidecars.
     expect(fetched?.href).toBe(pricesUrl);
     const variables = new Set([
-      ...(sidecar?.env?.map(({ name }) => name) ?? []),
+      ...[sidecar, install({}, {}).sidecar].flatMap((each) => each?.env?.map(({ name }) => name) ?? []),
       OPERATOR_SETTINGS.pricesUrl.env,
     ]);
     const reached = Object.entries(SIDECAR_SETTINGS)
@@ -150,6 +155,15 @@ describe('in a cluster', () => {
       modeOf({ capture: 'hooks' }),
       modeOf({ capture: 'hooks' }, { capture: 'off' }),
     ]).toEqual([undefined, undefined, 'hooks', undefined]);
+  });
+
+  it('the runs of a workflow are one agent, unless the chart gives the earlier names back', () => {
+    const agentOf = (sidecar: object) => read(SIDECAR_SETTINGS, install({ sidecar }, {}).sidecar).agent;
+    expect([agentOf({}), agentOf({ agentNames: null }), agentOf({ agentNames: 'per-run' })]).toEqual([
+      'report',
+      'report',
+      'report-x7k2p',
+    ]);
   });
 
   it('prices that no process could be started with are rejected by helm', () => {

@@ -3,7 +3,7 @@
 import { networkInterfaces } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Metadata, status } from '@grpc/grpc-js';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { conditionOf } from '../../operator/kube/api/resource.ts';
 import { CHANGED_BY } from '../../operator/kube/policies/changed-by.ts';
@@ -21,6 +21,7 @@ import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
 import { type ApiRequest, type ApiServer, startApiServer } from './api-server.ts';
+import { startLaterWebhook } from './later-webhook.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
@@ -257,6 +258,19 @@ describe('an operator', () => {
           expect(listOf(mapOf(spec).initContainers).length).toBe(1);
         }),
       );
+  });
+
+  it('governs a container that is added after the sidecar, when the API server asks again', async () => {
+    const later = await startLaterWebhook(server, { name: 'daprd', image: 'daprd' });
+    onTestFinished(() => later.close(0));
+    const body = { metadata: { name: 'late', labels: { later: 'true' } }, spec: AGENT };
+    const containers = await until(
+      async () =>
+        listOf(mapOf((await ask({ method: 'POST', path: `${PODS}?dryRun=All`, body })).spec).containers),
+      ({ length }) => length === 2,
+    );
+    const value = 'http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@late/openai/v1';
+    expect(mapOf(containers[1]).env).toContainEqual({ name: 'OPENAI_BASE_URL', value });
   });
 
   it('writes nothing for a trial', async () => {

@@ -33,7 +33,13 @@ export function webhooksAt(address: HostPort, trusted = ''): object {
     kind: 'MutatingWebhookConfiguration',
     metadata: { name: 'flyball' },
     webhooks: [
-      { name: 'namespaces.flyball.dev', ...common, ...client('/pods'), rules: [pods] },
+      {
+        name: 'namespaces.flyball.dev',
+        ...common,
+        ...client('/pods'),
+        rules: [pods],
+        reinvocationPolicy: 'IfNeeded',
+      },
       { name: 'policies.flyball.dev', ...common, ...client('/policies'), rules: [policies] },
     ],
   };

@@ -20,6 +20,7 @@ export type SharedCall = Pick<
 
 export function toSharedCall({
   kind,
+  agentAlias,
   toolNames,
   pathTool,
   isFromModel,

@@ -36,6 +36,14 @@ export function matchesAny(globs: readonly string[] | undefined, text: string): 
   return globs === undefined || globs.some((glob) => matchesGlob(glob, text));
 }
 
+/** Like `matchesAny`, for the two names that an agent may have. */
+export function matchesAgent(
+  globs: readonly string[] | undefined,
+  { agent, agentAlias }: { readonly agent: string; readonly agentAlias?: string | undefined },
+): boolean {
+  return matchesAny(globs, agent) || (agentAlias !== undefined && matchesAny(globs, agentAlias));
+}
+
 /** Whether the glob contains `*` or `?`. */
 export function hasWildcard(glob: string): boolean {
   return /[*?]/.test(glob);

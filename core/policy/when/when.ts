@@ -101,6 +101,7 @@ export function compileWhen(source: string): CallCondition {
   const expression = parseIfValid(source);
   if (expression === undefined) return () => true;
   const named = toolsIn(expression.ast);
+  const agentTexts = textsBelow(expression.ast).filter(({ attribute }) => attribute === 'agent');
   let last: Call | undefined;
   let answer = false;
   return (call) => {
@@ -108,10 +109,23 @@ export function compileWhen(source: string): CallCondition {
     const { pathTool } = call;
     // An expression that names the path of an MCP server as a tool means the whole server, as `match.tools` does.
     const meant = pathTool !== undefined && named.includes(pathTool) ? { ...call, tool: pathTool } : call;
-    answer = evaluate(expression, meant) !== false;
+    answer = evaluate(expression, withMeantAgent(meant, agentTexts)) !== false;
     last = call;
     return answer;
   };
+}
+
+/**
+ * An expression that was written for the agent's alias sees the alias. Trying both names would make an exception such
+ * as `call.agent != "ALIAS"` true. `texts` are what the expression compares the agent with.
+ */
+function withMeantAgent(call: Call, texts: readonly WrittenText[]): Call {
+  const { agent, agentAlias } = call;
+  if (agentAlias === undefined || texts.some(({ text, isWhole }) => isWhole && text === agent)) return call;
+  const meansAlias = texts.some(({ text, isWhole }) =>
+    isWhole ? text === agentAlias : agentAlias.includes(text) && !agent.includes(text),
+  );
+  return meansAlias ? { ...call, agent: agentAlias } : call;
 }
 
 /** Whether the expression can read this attribute of a call. */

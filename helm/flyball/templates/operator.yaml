@@ -70,9 +70,16 @@ spec:
         - {name: FLYBALL_SIDECAR_MEMORY, value: {{ .Values.sidecar.memory | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY_LIMIT, value: {{ .Values.sidecar.memoryLimit | quote }}}
         - {name: FLYBALL_SIDECAR_CAPTURE, value: {{ .Values.sidecar.capture | default "off" | quote }}}
+        {{- with .Values.sidecar.agentNames }}
+        - {name: FLYBALL_SIDECAR_AGENT_NAMES, value: {{ . }}}
+        {{- end }}
+        {{- with .Values.sidecar.lateContainers }}
+        - {name: FLYBALL_SIDECAR_LATE_CONTAINERS, value: {{ . }}}
+        {{- end }}
         {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userIssuer" "userAudience" "userClaim" "userTokenHeader" }}
         {{- /* Sidecars of earlier versions would refuse all settings for this word, which is the default anyway. */}}
         {{- if eq (toString $sent.unpricedModels) "newest" }}{{ $sent = omit $sent "unpricedModels" }}{{ end }}
+        {{- if eq (toString .Values.sidecar.withoutPolicy) "deny" }}{{ $_ := set $sent "withoutPolicy" "deny" }}{{ end }}
         {{- $sent = toJson $sent }}
         {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: write only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
         - {name: FLYBALL_SIDECAR_SETTINGS, value: {{ $sent | replace "$" "$$" | quote }}}

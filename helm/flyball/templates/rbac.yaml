@@ -35,6 +35,10 @@ rules:
 - apiGroups: ['']
   resources: [nodes]
   verbs: [get]
+# To say in an event of a pod what keeps its sidecar from the control plane.
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [list]
 # The CA bundle with which sidecars verify the control plane. RBAC cannot restrict `create` by name.
 - apiGroups: ['']
   resources: [configmaps]

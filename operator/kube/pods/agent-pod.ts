@@ -6,6 +6,7 @@ import { UNGOVERNED } from '../../inject/injection.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
+import { type PodWorkload, readWorkload } from './pod-workload.ts';
 
 export type AgentPod = {
   readonly namespace: string;
@@ -16,6 +17,8 @@ export type AgentPod = {
   readonly isInjected: boolean;
   /** Set only for a pod without a sidecar. */
   readonly role?: PodRole;
+  /** Set only for a pod that has a sidecar, or shows that it needs one. */
+  readonly workload?: PodWorkload | undefined;
   /** True if its agent can make calls now: the pod has started, and is neither terminating nor ended. */
   readonly isRunning: boolean;
   /** All its containers have stopped permanently. */
@@ -48,6 +51,7 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     ...(!isInjected && { role: readPodRole({ metadata, spec }) }),
     isRunning: hasStarted && deletionTimestamp === undefined,
     hasEnded,
+    workload: readWorkload({ metadata, spec }),
     ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,
   };
 }

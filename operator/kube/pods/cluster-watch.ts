@@ -1,9 +1,10 @@
 // Watches the pods and namespaces of the cluster.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
+import type { RecordedPod } from '../../page/agent-records.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
@@ -52,6 +53,17 @@ export class ClusterWatch {
   governedNamespaces(): readonly string[] {
     const governed = [...this.pods.values()].filter(({ isInjected, isRunning }) => isInjected && isRunning);
     return governed.map(({ namespace }) => namespace);
+  }
+
+  /** The pods that have a sidecar, or show that they need one. */
+  agentPods(): readonly RecordedPod[] {
+    return [...this.pods.values()].flatMap(({ workload, ...pod }) => {
+      const namespaceLabels = {
+        ...this.namespaceLabels.get(pod.namespace),
+        [NAMESPACE_NAME_LABEL]: pod.namespace,
+      };
+      return workload === undefined ? [] : [{ ...pod, ...workload, namespaceLabels }];
+    });
   }
 
   /** By name of the namespace. */

@@ -104,12 +104,13 @@ export function agentProblemOf(agent: string, roster: AgentRoster): string | und
 
 function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said: DeclaredAmounts): Call {
   const tool = cleanId(message.tool);
-  const { agent, agentListed } = agentOf(workload, givenText(message.agent));
+  const { agent, agentAlias, agentListed } = agentOf(workload, givenText(message.agent));
   const { user, userVerified } = userOf(workload, { said: givenText(message.user) });
   return {
     kind,
     tenant: workload.tenant,
     agent,
+    agentAlias,
     agentListed,
     user,
     userVerified,

@@ -158,6 +158,7 @@ export class RequestCaller {
       kind: facts.kind,
       tenant: workload.tenant,
       agent: caller.agent,
+      agentAlias: caller.agentAlias,
       agentListed: caller.agentListed,
       user,
       userVerified,

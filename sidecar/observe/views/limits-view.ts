@@ -4,7 +4,7 @@ import { type Call, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { matchesAny } from '../../../core/policy/value/glob.ts';
+import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
 import type { KeyStanding, Standing } from '../../../core/view/standing.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
@@ -71,7 +71,7 @@ export function ownStandings(
 ): OwnStanding[] {
   const requester = { call: toRequesterCall(workload, query), names };
   return source.rules
-    .filter(({ match }) => matchesAny(match.agents, requester.call.agent))
+    .filter(({ match }) => matchesAgent(match.agents, requester.call))
     .flatMap((rule) => standingsOfRule(source, rule, requester));
 }
 

@@ -24,7 +24,7 @@ export type OwnPageParts = {
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
-  readonly admin: Admin;
+  readonly admin: Omit<Admin, 'agents'>;
   readonly edits: PolicyEdits;
   readonly history: HistoryReader;
   activity(): readonly AgentActivity[];

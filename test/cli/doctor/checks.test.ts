@@ -7,6 +7,7 @@ import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/components.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { SANDBOX, SANDBOX_DNS, SANDBOX_LABELS } from '../../operator/kube/pods/platform-networks.ts';
 import {
   agentPod,
   barePod,
@@ -366,6 +367,26 @@ describe('the doctor', () => {
     ]);
   });
 
+  it('names what hides the control plane from a sandbox, and leaves out what follows from it', () => {
+    const pod = agentPod({ labels: SANDBOX_LABELS, sidecar: { ready: false } });
+    const sandbox = {
+      ...pod,
+      metadata: { ...pod.metadata, name: 'new' },
+      spec: { ...pod.spec, ...SANDBOX_DNS },
+    };
+    const found = diagnose({ ...HEALTHY, pods: [OPERATOR, ETCD, sandbox], networkPolicies: [SANDBOX] });
+    expect(found).toMatchObject([
+      { check: 'control-plane-hidden', fix: expect.stringContaining('dnsPolicy: ClusterFirst') },
+      { check: 'control-plane-hidden', fix: expect.stringMatching(/15590.*"port":53.*kubectl apply -f -$/) },
+      { check: 'sidecar-not-ready', cause: 'control-plane-hidden' },
+    ]);
+  });
+
+  it('blames no NetworkPolicy for a sidecar that is connected: the network plugin may ignore it', () => {
+    const pods = [OPERATOR, ETCD, agentPod({ labels: SANDBOX_LABELS })];
+    expect(lines({ ...HEALTHY, pods, networkPolicies: [SANDBOX] })).toEqual([]);
+  });
+
   it('says nothing of sidecars that a replica may have which does not answer', () => {
     const [replica] = HEALTHY.replicas;
     const control = {
@@ -427,7 +448,7 @@ describe('the doctor', () => {
   it('has a row for every check', () => {
     const covered = new Set([
       ...MISTAKES.map(([check]) => check),
-      ...['not-installed', 'label-misspelt', 'namespace-not-labelled'],
+      ...['not-installed', 'label-misspelt', 'namespace-not-labelled', 'control-plane-hidden'],
       // In bypass-checks.test.ts.
       ...BYPASS_CHECKS.map(({ name }) => name),
     ]);

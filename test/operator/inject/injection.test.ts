@@ -66,6 +66,13 @@ it.each([
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);
 });
 
+it('the manifest of a Job with generateName names its agent as the webhook does', () => {
+  const job =
+    '{apiVersion: batch/v1, kind: Job, metadata: {generateName: import-}, spec: {template: {spec: {containers: [{name: a}]}}}}';
+  const [sidecar] = parse(injectText(job).text).spec.template.spec.initContainers;
+  expect(sidecar.env).toContainEqual({ name: 'FLYBALL_AGENT', value: 'import' });
+});
+
 it('a pod keeps volumes that have the names of ours, and what it says of them', () => {
   const evictable = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
   const own = ['flyball-identity', 'flyball-state', 'flyball-state-2'].map((name) => ({

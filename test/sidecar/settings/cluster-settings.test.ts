@@ -8,7 +8,7 @@ import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { dollarsAt } from '../../price-server.ts';
 import { SILENT } from '../../silent-log.ts';
-import { startControlled } from '../control/controlled.ts';
+import { call, startControlled } from '../control/controlled.ts';
 import { readRecord } from '../front-ends/http/books.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -84,6 +84,55 @@ describe('the prices of the control plane', () => {
   });
 });
 
+describe('an agent that no policy selects', () => {
+  const selecting = (app: string): string => `${POLICIES}  selector: {matchLabels: {app: ${app}}}\n`;
+  const labels = new Map([['app', 'coder']]);
+
+  async function start(policies: string, sent: object, podState?: string) {
+    const world = new ControlWorld();
+    onTestFinished(() => world.close());
+    const replica = await world.start(policies, { settings: { sidecarSettings: JSON.stringify(sent) } });
+    const sidecar = await startControlled([replica.address], { settings: { labels, podState } });
+    const first = await until(
+      () => call(sidecar),
+      ({ status }) => status !== 503,
+    );
+    return { replica, sidecar, first };
+  }
+
+  it('is allowed by default', async () => {
+    expect((await start(selecting('other'), {})).first.status).toBe(200);
+  });
+
+  it.each([
+    ['the cluster has no policy', ''],
+    ['the policies select others', selecting('other')],
+  ])('is denied under withoutPolicy=deny, exactly while %s', async (_case, policies) => {
+    const { replica, sidecar, first } = await start(policies, { withoutPolicy: 'deny' });
+    expect(first).toMatchObject({
+      status: 403,
+      body: expect.stringContaining('no policy selects this agent'),
+    });
+    for (const [app, status] of [
+      ['coder', 200],
+      ['other', 403],
+    ] as const) {
+      replica.edit(selecting(app));
+      await expect.poll(async () => (await call(sidecar)).status, { timeout: 50_000 }).toBe(status);
+    }
+  });
+
+  it('stays denied after a restart while no replica can be reached', async () => {
+    const folder = createFolder();
+    onTestFinished(folder.remove);
+    const { replica, sidecar } = await start(selecting('other'), { withoutPolicy: 'deny' }, folder.path);
+    await sidecar.close();
+    await replica.close();
+    const again = await startControlled([replica.address], { settings: { labels, podState: folder.path } });
+    expect((await call(again)).status).toBe(403);
+  });
+});
+
 it('the user keys of the control plane verify users, with its header, claim and issuer', async () => {
   const userKeys = JSON.stringify({ keys: [issuer.jwk] });
   const { replica } = await startReplica({
@@ -124,6 +173,7 @@ it.each([
     { userTokenHeader: 'authorization' },
     'sidecar.userTokenHeader: the value "authorization" is a header that',
   ],
+  [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
   [{ prices: 1 }, 'not a JSON object of strings'],
 ])('%j is denied by the name of its value', (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);

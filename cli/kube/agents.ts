@@ -1,0 +1,112 @@
+// `kubectl flyball agents`.
+
+import { type AgentRecord, RECORD_DAYS } from '../../admin/agent-record.ts';
+import { adminClient } from '../../admin/client.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { EXIT } from '../command/command.ts';
+import { type OutputStyle, outStyle } from '../command/output-style.ts';
+import { toDuration } from '../terminal/duration.ts';
+import { toJsonText } from '../terminal/json.ts';
+import { tableLines } from '../terminal/table.ts';
+import { clusterCommand } from './cluster-command.ts';
+import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { withReadyOperator } from './ready-operator.ts';
+
+export const clusterAgents = clusterCommand({
+  name: 'agents',
+  summary: 'every agent with its pods, owner, policies and last call',
+  group: 'observe',
+  usage: ['agents [-n NAMESPACE | -A] [--json]'],
+  description:
+    `Lists the agents that have pods, or have called in the last ${RECORD_DAYS} days. NONE marks those that no policy selects. A policy\n` +
+    'that begins with / is a ClusterRateLimitPolicy.',
+  examples: [
+    ['kubectl flyball agents -n team-a', 'the agents of one namespace'],
+    [
+      "kubectl flyball agents -A --json | jq '.[] | select(.podsWithoutPolicy != [])'",
+      'those that nothing limits',
+    ],
+  ],
+  table: {
+    namespace: {
+      flag: '--namespace',
+      short: '-n',
+      parser: string('NAMESPACE'),
+      doc: 'By default that of the context.',
+    },
+    allNamespaces: {
+      flag: '--all-namespaces',
+      short: '-A',
+      parser: boolean(),
+      default: 'false',
+      doc: 'All that you may see.',
+    },
+    json: {
+      flag: '--json',
+      parser: boolean(),
+      default: 'false',
+      doc: 'A JSON list, with the names of all pods and owners.',
+    },
+    ...KUBECTL_SETTINGS,
+  },
+  run: async ({ settings, words, terminal }) => {
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". For a namespace: -n NAME`);
+    const kubectl = new Kubectl(settings);
+    const namespace = settings.allNamespaces
+      ? undefined
+      : (settings.namespace ?? (await kubectl.currentNamespace()));
+    const agents = await withReadyOperator(kubectl, (health) => adminClient(health).agents(namespace));
+    const lines = () => agentLines(agents, namespace, createClock().wallMs(), outStyle(terminal));
+    terminal.out(settings.json ? toJsonText(agents) : `${lines().join('\n')}\n`);
+    return EXIT.ok;
+  },
+});
+
+/** The table, and what to do about its marks. `namespace` is undefined for all. */
+export function agentLines(
+  agents: readonly AgentRecord[],
+  namespace: string | undefined,
+  wallMs: number,
+  style?: OutputStyle,
+): string[] {
+  if (agents.length === 0)
+    return [namespace === undefined ? 'no agents' : `no agents in the namespace ${namespace} (-A shows all)`];
+  const head = ['agent', 'pods', 'owner', 'policies', 'last call'];
+  const rows = agents.map((each) => [
+    namespace === undefined ? `${each.namespace}/${each.agent}` : each.agent,
+    podsText(each),
+    firstOf(each.owners, 1),
+    policiesText(each),
+    lastCallText(each, wallMs),
+  ]);
+  const unselected = agents.filter(({ podsWithoutPolicy }) => podsWithoutPolicy.length > 0).length;
+  const advice = `No policy selects ${unselected} of ${agents.length} agents. The chart value sidecar.withoutPolicy=deny denies their calls.`;
+  return [...tableLines({ head, words: head.length }, rows, style), ...(unselected > 0 ? ['', advice] : [])];
+}
+
+function podsText({ pods, podsWithoutSidecar: { length } }: AgentRecord): string {
+  return length === 0 ? String(pods.length) : `${pods.length} (${length} without sidecar)`;
+}
+
+function policiesText({ namespace, policies, podsWithoutPolicy: { length } }: AgentRecord): string {
+  const names = firstOf(
+    policies.map((label) => label.replace(`${namespace}/`, '')),
+    3,
+  );
+  if (length === 0) return names;
+  return policies.length === 0 ? 'NONE' : `${names}; NONE for ${length} of its pods`;
+}
+
+function lastCallText({ lastCall, isLastCallExact }: AgentRecord, wallMs: number): string {
+  if (lastCall === null) return '-';
+  const age = toDuration(Math.max(0, wallMs - Date.parse(lastCall)));
+  return isLastCallExact ? `${age} ago` : `within ${age}`;
+}
+
+function firstOf(names: readonly string[], count: number): string {
+  const rest = names.length > count ? ` and ${names.length - count} more` : '';
+  return names.slice(0, count).join(', ') + rest || '-';
+}

@@ -1,0 +1,93 @@
+// Names the agent of a pod, from the pod alone: the webhook may not read its owners.
+// Limits per agent are keyed by this name, so all runs of one workload must get the same.
+
+import { UNKNOWN } from '../../core/call/call.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
+import type { InjectionSettings } from './injection-settings.ts';
+import type { Pod, PodOwner } from './pod.ts';
+
+/** `alias` is the name of this one run, if the agent's name is another. Stops and policies match both. */
+export type AgentNames = { readonly agent: string; readonly alias: string | undefined };
+
+/** Kubernetes names may be longer than agent names. */
+const MAX_LENGTH = 63;
+
+/** The template hash labels of Deployments and of Argo Rollouts. */
+const HASH_LABELS = ['pod-template-hash', 'rollouts-pod-template-hash'];
+
+/** What `generateName` appends. It has no vowels, so that it spells no word. */
+const RANDOM = '-[bcdfghjklmnpqrstvwxz2456789]{5}';
+const GENERATED = new RegExp(`${RANDOM}$`);
+
+/** A CronJob appends the scheduled minute to its Jobs. */
+const SCHEDULED_MINUTE = /-\d{8}$/;
+
+/** A CronWorkflow appends the scheduled second. */
+const WORKFLOW_RUN = new RegExp(`(?:${RANDOM}|-\\d{10})$`);
+
+/** NAME-RANDOM or NAME-raycluster-RANDOM, after a RayJob or RayService whose own name may be generated. */
+const RAY_RUN = new RegExp(`(?:${RANDOM})?(?:-raycluster)?${RANDOM}$`);
+
+/** A runner of Actions Runner Controller is SCALE_SET-RANDOM-runner-RANDOM. */
+const RUNNER_RUN = new RegExp(`${RANDOM}-runner${RANDOM}$`);
+
+/** The Python client of agent-sandbox appends a part of a UUID, and other clients a whole one. */
+const SANDBOX_RUN = new RegExp(`(?:${RANDOM}|(?:^|-)[0-9a-f]{8}(?:(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?)$`);
+
+/** The name of the pod's workload, or of the pod itself if it has none. */
+export function agentNamesOf(
+  { metadata }: Pick<Pod, 'metadata'>,
+  naming: InjectionSettings['agentNames'],
+): AgentNames {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
+  const labels = metadata?.labels ?? {};
+  const own = owner === undefined ? (metadata?.name ?? metadata?.generateName) : workloadOf(owner, labels);
+  const perRun = toAgentName(own ?? UNKNOWN);
+  const stable = naming === 'stable' ? stableNameOf(owner, labels) : undefined;
+  const agent = stable ? toAgentName(stable) : perRun;
+  return { agent, alias: agent === perRun ? undefined : perRun };
+}
+
+function toAgentName(name: string): string {
+  return name.slice(0, MAX_LENGTH).replace(/[-.]+$/, '');
+}
+
+/** Strips the template hash from a ReplicaSet, and the scheduled minute from a CronJob's Job. */
+function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
+  const hash = HASH_LABELS.flatMap((key) => labels[key] ?? []).find((each) => name.endsWith(`-${each}`));
+  if (kind === 'ReplicaSet' && hash !== undefined) return name.slice(0, -hash.length - 1);
+  return kind === 'Job' ? name.replace(SCHEDULED_MINUTE, '') : name;
+}
+
+/** The name that all runs share; undefined unless this kind of owner is created for each run. */
+function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | undefined {
+  switch (owner?.kind) {
+    case 'Job':
+      return owner.name.replace(SCHEDULED_MINUTE.test(owner.name) ? SCHEDULED_MINUTE : GENERATED, '');
+    case 'Workflow':
+      return owner.name.replace(WORKFLOW_RUN, '');
+    case 'RayCluster':
+      return owner.name.replace(RAY_RUN, '');
+    case 'EphemeralRunner':
+      return labels['actions.github.com/scale-set-name'] ?? owner.name.replace(RUNNER_RUN, '');
+    case 'Sandbox':
+      return sandboxNameOf(owner.name, labels);
+    case undefined:
+      // In its Kubernetes mode, a runner starts each job in a pod that has no owner.
+      return RUNNER_RUN.test(labels['runner-pod'] ?? '')
+        ? labels['runner-pod']?.replace(RUNNER_RUN, '')
+        : undefined;
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * A sandbox is named after its warm pool or else its claim, and the clients give the claims of all templates one prefix.
+ * Only the hash of the template is the same for all runs. A sandbox that a person named keeps its name.
+ */
+function sandboxNameOf(name: string, labels: LabelSet): string | undefined {
+  if (!SANDBOX_RUN.test(name)) return undefined;
+  const template = labels['agents.x-k8s.io/sandbox-template-ref-hash'];
+  return template ? `sandbox-${template}` : name.replace(SANDBOX_RUN, '');
+}

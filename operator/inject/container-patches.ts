@@ -1,0 +1,219 @@
+// Leads the containers of a pod to its sidecar, each by the addresses that forward to where its calls went before.
+
+import { isDeepStrictEqual } from 'node:util';
+import {
+  addressOf,
+  isOverriddenUnnamed,
+  isUsed,
+  type ProviderAddress,
+} from '../../common/agent-env/base-urls.ts';
+import { containerVariable } from '../../common/agent-env/container-variables.ts';
+import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
+import { type CapturePlan, nativeVariables, withHooks } from './capture.ts';
+import {
+  governedVariables,
+  SIDECAR_ORIGIN,
+  type SidecarTarget,
+  setVariables,
+} from './container-environment.ts';
+import { forwardProxyVariables } from './forward-proxy.ts';
+import type { JsonPatchOperation } from './json-patch.ts';
+import type { KeyCustody, ProviderRoute, RoutedContainer } from './key-custody.ts';
+import {
+  isServerOf,
+  namedVariables,
+  type OwnVariable,
+  type OwnVariables,
+  ownAddress,
+  ownAwsKeys,
+  ownProxy,
+} from './own-variables.ts';
+import type { Container, EnvVariable } from './pod.ts';
+import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
+
+const COUNT = 'FLYBALL_CONTAINERS';
+
+/** What the pod's keys say, with the defaults that every container needs. */
+export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forwardProxy'> & {
+  readonly agent: string;
+  readonly providers: readonly ProviderAddress[];
+  readonly capture: CapturePlan | undefined;
+};
+
+/** A container with its path in the pod. */
+export type ContainerPlace = { readonly path: readonly (string | number)[]; readonly container: Container };
+
+/** What patching containers gives. `ungoverned` says which calls still bypass the sidecar. */
+export type ContainerPatches = {
+  readonly patch: readonly JsonPatchOperation[];
+  readonly ungoverned: readonly string[];
+  readonly warnings: readonly string[];
+};
+
+/** Patches the containers, and adds their original variables to `originals`. `takeKeys` decides who gets placeholders. */
+export function patchContainers(
+  places: readonly ContainerPlace[],
+  podKeys: PodChoices,
+  originals: ContainerVariables,
+  takeKeys: (containers: readonly RoutedContainer[]) => KeyCustody,
+): ContainerPatches & { readonly keys: KeyCustody } {
+  const { capture, providers } = podKeys;
+  const containers = places.map(({ path, container }) => ({
+    path,
+    container,
+    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys, originals),
+  }));
+  const keys = takeKeys(containers);
+  const led = containers.map((routed) => {
+    const { path, container, addresses, warnings } = routed;
+    const governed = governedVariables(container, providers, {
+      agent: podKeys.agent,
+      addresses,
+      named: podKeys.upstreams,
+    });
+    const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
+    const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
+    const native = capture && nativeVariables(container, governed.variables, capture);
+    const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
+    const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
+    return {
+      patch: capture ? withHooks(path, container, capture, patch) : patch,
+      ungoverned: [...warnings, ...[proxied, native].flatMap((each) => each?.warnings ?? [])],
+      warnings: [...governed.warnings, ...describeUnnamedAws(container, providers, podKeys)],
+    };
+  });
+  return {
+    keys,
+    patch: led.flatMap(({ patch }) => patch),
+    ungoverned: led.flatMap(({ ungoverned }) => ungoverned),
+    warnings: led.flatMap(({ warnings }) => warnings),
+  };
+}
+
+/** `list` is the field of the pod's spec that has these containers. */
+export function placesOf(list: string, containers: readonly Container[]): ContainerPlace[] {
+  return containers.map((container, position) => ({ path: ['spec', list, position], container }));
+}
+
+/** The standard providers, and the optional ones that the container or an annotation names. */
+function usedBy(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  { upstreams, providerKeys }: Pick<PodChoices, 'upstreams' | 'providerKeys'>,
+): ProviderAddress[] {
+  const env = namedVariables(container);
+  const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
+  return providers
+    .filter(
+      (provider) =>
+        provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
+    )
+    .filter((provider) => !isServerOf(container, provider));
+}
+
+/** Warns of a container that shows that it uses Bedrock, but none of whose endpoints there is overridden. */
+function describeUnnamedAws(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  podKeys: PodChoices,
+): string[] {
+  const signed = providers.filter(({ isSigned }) => isSigned);
+  if (podKeys.capture !== undefined || usedBy(container, signed, podKeys).length > 0) return [];
+  const { name } = signed.find((provider) => isUsed(provider, namedVariables(container))) ?? {};
+  const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
+  return name === undefined
+    ? []
+    : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
+}
+
+/** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
+function routeProviders(
+  container: Container,
+  known: readonly ProviderAddress[],
+  { upstreams, capture }: Pick<PodChoices, 'upstreams' | 'capture'>,
+  originals: ContainerVariables,
+): Pick<SidecarTarget, 'addresses'> &
+  Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
+  const proxy = ownProxy(container);
+  if (proxy.kind === 'unknown')
+    return {
+      addresses: {},
+      routes: {},
+      warnings: [`${notGoverned(container)} ${proxy.problem}; take it whole from a Secret`],
+    };
+  const providers = known.map((provider) => {
+    const isAnnotated = upstreams?.has(provider.name) === true;
+    const own: OwnVariables = isAnnotated
+      ? { kind: 'known', variables: [] }
+      : ownAddress(container, provider, SIDECAR_ORIGIN);
+    return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
+  });
+  const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
+  const awsKeys = mayCallAws(known, capture) ? ownAwsKeys(container) : [];
+  const all = [...variables, ...proxy.variables, ...awsKeys];
+  const number = all.length === 0 ? 0 : originals.numberOf(all);
+  const addresses: Record<string, string> = {};
+  const routes: Record<string, ProviderRoute> = {};
+  const warnings: string[] = [];
+  for (const { provider, own, api } of providers) {
+    const usual = { address: provider, baseUrl: '' };
+    if (own.kind === 'known') {
+      const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
+      routes[provider] = own.variables.length === 0 ? usual : further;
+      addresses[provider] = routes[provider].address;
+    } else if (own.problem === undefined) routes[provider] = usual;
+    else {
+      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
+      warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
+    }
+  }
+  return { addresses, routes, warnings };
+}
+
+/** A captured call to Bedrock needs no endpoint in the container's variables. */
+function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | undefined): boolean {
+  return capture !== undefined || used.some(({ isSigned }) => isSigned);
+}
+
+function notGoverned({ name }: Container, target = 'any provider'): string {
+  return `calls of the container ${name} to ${target} are not governed, because`;
+}
+
+/** The original variables of containers, renamed for the sidecar. Containers with equal variables share a number. */
+export class ContainerVariables {
+  readonly #containers: (readonly EnvVariable[])[];
+  readonly #given: number;
+
+  /** `env` is that of a sidecar that is injected already. Its containers keep their numbers. */
+  constructor(env: readonly EnvVariable[] = []) {
+    const count = Number(env.findLast(({ name }) => name === COUNT)?.value ?? 0);
+    // The creator of a pod may have written any count.
+    this.#given = count >= 0 ? Math.min(Math.floor(count), env.length) : 0;
+    const groups = Map.groupBy(env, ({ name }) => /^FLYBALL_\d+_/.exec(name)?.[0]);
+    this.#containers = Array.from(
+      { length: this.#given },
+      (_, at) => groups.get(containerVariable(at + 1, '')) ?? [],
+    );
+  }
+
+  /** The number of a container with these variables, from 1. */
+  numberOf(variables: readonly OwnVariable[]): number {
+    const renamed = (number: number): EnvVariable[] =>
+      variables.flatMap(([name, definitions]) =>
+        definitions.map((definition, source) => ({
+          name: containerVariable(number, name, source + 1),
+          ...definition,
+        })),
+      );
+    const known = this.#containers.findIndex((each, at) => isDeepStrictEqual(each, renamed(at + 1)));
+    return known < 0 ? this.#containers.push(renamed(this.#containers.length + 1)) : known + 1;
+  }
+
+  /** The variables to set in the sidecar's environment. */
+  get variables(): EnvVariable[] {
+    const added = this.#containers.slice(this.#given);
+    return added.length === 0
+      ? []
+      : [{ name: COUNT, value: String(this.#containers.length) }, ...added.flat()];
+  }
+}

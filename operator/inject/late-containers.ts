@@ -1,0 +1,98 @@
+// Governs containers that another webhook adds after injection. The API server calls Flyball's webhook once more then.
+// The sidecar in the pod says what was decided the first time, and no earlier container's address or key changes.
+
+import { type ProviderAddress, providersBeside } from '../../common/agent-env/base-urls.ts';
+import { POD_HOOK_FOLDER } from '../../common/agent-env/capture-variables.ts';
+import type { CapturePlan } from './capture.ts';
+import { type ContainerPatches, ContainerVariables, patchContainers, placesOf } from './container-patches.ts';
+import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { shareKeys } from './key-custody.ts';
+import { namedVariables } from './own-variables.ts';
+import type { Container, EnvVariable, Pod, VolumeMount } from './pod.ts';
+import type { PodKeyValues } from './pod-keys.ts';
+import { takeCas } from './private-cas.ts';
+
+/** The sidecar's own traffic passes through a mesh's proxy, which would never start if it needed the sidecar in turn. */
+const MESH_CONTAINER = /^(?:istio|linkerd|kuma|consul)-/;
+
+/**
+ * `position` is that of the sidecar among the init containers. Undefined if no container is left to govern, or if the
+ * sidecar was written by hand: its author has chosen which containers use it.
+ */
+export function patchLateContainers(
+  { spec }: Pod,
+  position: number,
+  podKeys: PodKeyValues,
+  known: readonly ProviderAddress[],
+): ContainerPatches | undefined {
+  // Init containers before the sidecar run while it does not listen yet.
+  const [sidecar, ...inits] = placesOf('initContainers', spec.initContainers ?? []).slice(position);
+  const places = [...placesOf('containers', spec.containers), ...inits].filter(({ container }) =>
+    isLate(container),
+  );
+  if (sidecar === undefined || places.length === 0) return undefined;
+  const own = namedVariables(sidecar.container);
+  const agent = own.FLYBALL_AGENT;
+  if (!agent || own.FLYBALL_AGENTS !== agent || own.FLYBALL_POD_STATE === undefined) return undefined;
+  const providers = providersBeside(known, podKeys.upstreams);
+  const hasNamedCas = podKeys.upstreamCa !== undefined;
+  const capture = captureOf(sidecar.container, hasNamedCas);
+  const choices = {
+    ...podKeys,
+    agent,
+    providers,
+    capture,
+    forwardProxy: own.FLYBALL_FORWARD_PROXY === 'true',
+  };
+  const request = { entries: podKeys.providerKeys ?? new Map(), providers, volumes: spec.volumes ?? [] };
+  const originals = new ContainerVariables(sidecar.container.env ?? []);
+  const { keys, patch, ungoverned, warnings } = patchContainers(places, choices, originals, (containers) =>
+    shareKeys({ ...request, containers }, own.FLYBALL_PROVIDER_KEYS ?? ''),
+  );
+  const cas = takeCas(
+    places.map(({ container }) => container),
+    request.volumes,
+    undefined,
+    capture !== undefined,
+  );
+  const env = [...originals.variables, ...cas.env.map((variable) => withPaths(variable, own[variable.name]))];
+  return {
+    patch: [...patch, ...extendSidecar(sidecar.container, sidecar.path, env, cas.mounts)],
+    ungoverned,
+    warnings: [...warnings, ...keys.warnings, ...(hasNamedCas ? [] : cas.warnings)],
+  };
+}
+
+/** Injection gives FLYBALL_GRPC to every container, whatever else it cannot change. */
+function isLate({ name, env }: Container): boolean {
+  return !MESH_CONTAINER.test(name) && !env?.some((variable) => variable.name === 'FLYBALL_GRPC');
+}
+
+function captureOf(sidecar: Container, hasNamedCas: boolean): CapturePlan | undefined {
+  const mode = namedVariables(sidecar).FLYBALL_POD_CAPTURE;
+  const volume = sidecar.volumeMounts?.find(({ mountPath }) => mountPath === POD_HOOK_FOLDER)?.name;
+  return volume !== undefined && (mode === 'hooks' || mode === 'all')
+    ? { mode, volume, hasNamedCas }
+    : undefined;
+}
+
+/** Joins two lists of paths. */
+function withPaths({ name, value = '' }: EnvVariable, earlier: string | undefined): EnvVariable {
+  return { name, value: [...new Set([...(earlier?.split(':') ?? []), ...value.split(':')])].join(':') };
+}
+
+/** Sets variables and adds mounts. Each stays unique, as flyball.dev/enforce and the API server demand. */
+function extendSidecar(
+  sidecar: Container,
+  path: readonly (string | number)[],
+  env: readonly EnvVariable[],
+  mounts: readonly VolumeMount[],
+): JsonPatchOperation[] {
+  const variables = (sidecar.env ?? []).filter(({ name }) => !env.some((each) => each.name === name));
+  const present = sidecar.volumeMounts ?? [];
+  const added = mounts.filter(({ mountPath }) => !present.some((each) => each.mountPath === mountPath));
+  return [
+    { op: 'add', path: pointer(...path, 'env'), value: [...variables, ...env] },
+    { op: 'add', path: pointer(...path, 'volumeMounts'), value: [...present, ...added] },
+  ];
+}

@@ -1,0 +1,33 @@
+// Which agent a pod belongs to, and which workload owns it.
+
+import { agentNamesOf } from '../../inject/agent-name.ts';
+import { namedVariables } from '../../inject/own-variables.ts';
+import type { Pod } from '../../inject/pod.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
+import { SIDECAR } from '../../inject/sidecar-container.ts';
+import type { Resource } from '../api/resource.ts';
+import { readPodRole } from './pod-role.ts';
+
+/** `owner` is TYPE/NAME. */
+export type PodWorkload = { readonly agent: string; readonly owner: string };
+
+/** Undefined unless the pod has a sidecar, asks for one, or has a variable of a model provider. */
+export function readWorkload(resource: Resource): PodWorkload | undefined {
+  const pod = resource as Partial<Pod>; // The API server checks pods.
+  const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
+  if (sidecar === undefined && !['agent', 'opted-in'].includes(readPodRole(resource))) return undefined;
+  // A sidecar keeps the name that it was given, under whichever naming.
+  const given = sidecar && namedVariables(sidecar).FLYBALL_AGENT;
+  const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;
+  return { agent, owner: workloadOf(pod) };
+}
+
+/** The workload that owns a pod, as kubectl names it: TYPE/NAME. */
+export function workloadOf({ metadata }: Pick<Pod, 'metadata'>): string {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller === true);
+  if (owner === undefined) return `pod/${metadata?.name}`;
+  const hash = metadata?.labels?.['pod-template-hash'];
+  return owner.kind === 'ReplicaSet' && hash !== undefined && owner.name.endsWith(`-${hash}`)
+    ? `deployment/${owner.name.slice(0, -hash.length - 1)}`
+    : `${owner.kind.toLowerCase()}/${owner.name}`;
+}
