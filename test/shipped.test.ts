@@ -38,13 +38,24 @@ describe('the libraries in the bundles', () => {
 
   it('are the same in the SBOM and in the list of licences, each with its licence', () => {
     const listed = read('dist/bundle/licenses.txt').match(/(?<=^## )\S+ \d\S+ \(.+\)$/gm);
+    const libraries = sbom.components.filter(({ type }) => type === 'library');
     expect(
-      bundled.map(({ name, version, licenses }) => `${name} ${version} (${licenses?.[0].expression})`),
+      libraries.map(({ name, version, licenses }) => `${name} ${version} (${licenses?.[0].expression})`),
     ).toEqual(listed);
     expect(bundled.map(({ purl }) => purl)).toContain(
       `pkg:npm/%40preact/signals@${shipped.dependencies['@preact/signals']}`,
     );
   });
+});
+
+it.each([
+  ['genai-prices', 'Pydantic Services Inc.'],
+  ['litellm', 'Berri AI'],
+])('the prices from %s come with their copyright and licence', (name, holder) => {
+  const notices = read('dist/bundle/licenses.txt').split(/^## /m);
+  const notice = notices.find((each) => each.startsWith(`${name} `));
+  expect(notice).toMatch(new RegExp(`^Copyright .*${holder}`, 'm'));
+  expect(notice).toMatch(/^Permission is hereby granted[\s\S]+^SOFTWARE\.$/m);
 });
 
 it('the SBOM names the Node that an installed package fetches, and nothing that differs between builds', () => {

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import type { RolldownOutput } from 'rolldown';
 
 export type BundledPackage = {
+  /** The type of its package URL. */
+  readonly registry: 'npm' | 'pypi' | 'golang';
   readonly name: string;
   readonly version: string;
   /** An SPDX expression, if its manifest has one. */
@@ -38,10 +40,15 @@ export function toLicenseText(packages: readonly BundledPackage[]): string {
 }
 
 function readPackage(folder: string): BundledPackage {
-  const read = (file: string): string => readFileSync(join(folder, file), 'utf8');
-  const { name, version, license }: BundledPackage = JSON.parse(read('package.json'));
-  const notices = readdirSync(folder)
+  const { name, version, license }: BundledPackage = JSON.parse(
+    readFileSync(join(folder, 'package.json'), 'utf8'),
+  );
+  return { registry: 'npm', name, version, license, notices: readNotices(folder) };
+}
+
+/** The texts of the licence and notice files in the folder of a package. */
+export function readNotices(folder: string): string[] {
+  return readdirSync(folder)
     .filter((file) => LICENSE_FILE.test(file))
-    .map(read);
-  return { name, version, license, notices };
+    .map((file) => readFileSync(join(folder, file), 'utf8'));
 }

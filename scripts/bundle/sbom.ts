@@ -28,13 +28,13 @@ export const NODE_COMPONENT: Component = {
   licenses: [{ expression: 'MIT' }],
 };
 
-/** The component of an npm package. */
-export function toComponent({ name, version, license }: BundledPackage): Component {
+/** The component of a package. */
+export function toComponent({ registry, name, version, license }: BundledPackage): Component {
   return {
     type: 'library',
     name,
     version,
-    purl: `pkg:npm/${name.replace('@', '%40')}@${encodeURIComponent(version)}`,
+    purl: `pkg:${registry}/${name.replace('@', '%40')}@${encodeURIComponent(version)}`,
     ...(license !== undefined && { licenses: [{ expression: license }] }),
   };
 }
