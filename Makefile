@@ -56,7 +56,7 @@ test-slow: build ## run the tests that need only Node, but take long: simulation
 	vitest run --project slow
 
 # What the tests of the tier `system` need, apart from the system's packages.
-SYSTEM_PROGRAMS := etcd kube-programs .venv/.installed .cache/proof/envoy/.installed
+SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint .venv/.installed .cache/proof/envoy/.installed
 
 .PHONY: test-system
 test-system: build ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
@@ -82,12 +82,20 @@ check: build ## check types, module boundaries, style, words, protobuf contracts
 	$(MAKE) --no-print-directory generated
 
 .PHONY: image
-image: node_modules/.installed ## build the container image as flyball.tar; needs no Docker
+image: node_modules/.installed ## build the container image as flyball.tar, with the name and tag that the chart uses; needs no Docker
 	@$(NODE) scripts/build-image.ts
 
 .PHONY: plugin
 plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-flyball, for this platform; it runs without Node
 	@$(NODE) scripts/build-plugin.ts
+
+.PHONY: release
+release: build ## build all files of a release in dist/release, for REGISTRY=HOST/PATH; DOWNLOAD_URL is where they will be served; needs Debian and Go
+	@$(NODE) scripts/build-release.ts '$(REGISTRY)' '$(DOWNLOAD_URL)'
+
+.PHONY: publish
+publish: ## push the images and the chart in dist/release to the registry that they were built for; needs skopeo and helm
+	@scripts/publish-release dist/release
 
 # These need root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
 .PHONY: test-cluster
@@ -97,6 +105,18 @@ test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, 
 .PHONY: e2e
 e2e: build etcd testbed ## the same, with upgrades, removal, outages and each fault that the doctor knows; KUBE=v1.35.12 selects the version
 	vitest run --config e2e/vitest.config.ts
+
+KREW := v0.4.3
+
+.cache/krew/krew:
+	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/krew/cmd/krew@$(KREW)
+
+# The registry listens only inside the network of the test cluster.
+.PHONY: release-test
+release-test: build etcd testbed .cache/krew/krew ## build a release, push it to a registry in a test cluster's network, and install from there; needs the testbed
+	@scripts/system-packages release
+	@$(NODE) scripts/build-release.ts 127.0.0.1:5000/platform
+	FLYBALL_RELEASE=1 vitest run --config e2e/vitest.config.ts e2e/release/
 
 .PHONY: testbed
 testbed:
@@ -148,6 +168,12 @@ etcd:
 .PHONY: kube-programs
 kube-programs:
 	@scripts/kube-programs >/dev/null
+
+ACTIONLINT := v1.7.12
+
+.cache/actionlint/actionlint:
+	@command -v go >/dev/null || { echo "Go is needed to build actionlint, on Debian: apt-get install golang-go"; exit 1; }
+	GOBIN=$(CURDIR)/$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
 
 .PHONY: otel-test
 otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes

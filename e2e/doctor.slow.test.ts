@@ -8,6 +8,7 @@ import type { PodResource } from '../cli/doctor/resources.ts';
 import type { ControlPlaneView } from '../cli/top/control-plane-view.ts';
 import { createAuthority, issue } from '../operator/kube/certificates/certificate-authority.ts';
 import { writePlugin } from '../scripts/plugin/plugin-file.ts';
+import { IMAGE } from '../scripts/release/version.ts';
 import type { ProgramFailure } from './cluster/program.ts';
 import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
@@ -87,16 +88,12 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
   it('upgrades a sidecar, and its agent goes on', async () => {
     await flyball.apply('old-sidecar.yaml');
     await flyball.kubectl('wait', '--for=condition=Ready', 'pod/old', '-n', 'agents', '--timeout=5m');
-    expect(await plugin('upgrade', '-A', '--dry-run')).toBe(
-      'agents/old: example.com/agent:1 -> flyball.dev/flyball:0.1.0\n',
-    );
+    expect(await plugin('upgrade', '-A', '--dry-run')).toBe(`agents/old: example.com/agent:1 -> ${IMAGE}\n`);
     await doctor.fix('sidecar-outdated');
     const { status } = JSON.parse(
       await flyball.kubectl('get', 'pod', 'old', '-n', 'agents', '-o', 'json'),
     ) as PodResource;
-    expect(status?.initContainerStatuses).toMatchObject([
-      { image: 'flyball.dev/flyball:0.1.0', ready: true },
-    ]);
+    expect(status?.initContainerStatuses).toMatchObject([{ image: IMAGE, ready: true }]);
     expect(status?.containerStatuses).toMatchObject([{ restartCount: 0, ready: true }]);
     // The pod's fake sidecar is connected to no operator, which the doctor would report.
     await flyball.kubectl('delete', 'pod', 'old', '-n', 'agents');
@@ -301,7 +298,7 @@ async function distrust(): Promise<void> {
 
 /** A push would be noticed only after the pause that the node makes between two pulls. */
 function giveKnownImage(): Promise<string> {
-  return flyball.kubectl('set', 'image', 'pod/unpulled', 'flyball=flyball.dev/flyball:0.1.0', '-n', 'agents');
+  return flyball.kubectl('set', 'image', 'pod/unpulled', `flyball=${IMAGE}`, '-n', 'agents');
 }
 
 /** Replaces what is there, or takes it out. */

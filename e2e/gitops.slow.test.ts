@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PodResource } from '../cli/doctor/resources.ts';
+import { IMAGE } from '../scripts/release/version.ts';
 import { Installation } from './installation.ts';
 
 const PATIENT = { timeout: 90_000, interval: 1_000 };
@@ -108,12 +109,12 @@ describe('an installation from rendered manifests', () => {
 
   it('gives a sidecar its old image back when the new one cannot be pulled', async () => {
     await expect(flyball.kubectl('flyball', 'upgrade', '-n', 'agents')).rejects.toThrow(
-      /127.0.0.1:1\/flyball:next cannot be pulled .* runs flyball.dev\/flyball:0.1.0 again/,
+      new RegExp(`127.0.0.1:1/flyball:next cannot be pulled .* runs ${IMAGE} again`),
     );
     const listed = await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'json');
     const { items } = JSON.parse(listed) as { readonly items: readonly PodResource[] };
     const well = {
-      spec: { initContainers: [{ image: 'flyball.dev/flyball:0.1.0' }] },
+      spec: { initContainers: [{ image: IMAGE }] },
       status: { initContainerStatuses: [{ ready: true }], containerStatuses: [{ restartCount: 0 }] },
     };
     expect(items).toMatchObject([well, well, well]);

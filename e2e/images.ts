@@ -2,23 +2,21 @@
 // Flyball.
 
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rolldown } from 'rolldown';
-import { parse } from 'yaml';
 import { APP_START, createAppLayer } from '../scripts/image/app-layer.ts';
 import { createNodeLayer } from '../scripts/image/node-layer.ts';
 import { writeImage } from '../scripts/image/oci-image.ts';
+import { ETCD_VERSION, VERSION } from '../scripts/release/version.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
 const NODE = '/usr/local/bin/node';
 
-/** That of the chart, and that which earlier charts ask for. Both are the same program. */
-const ETCD_TAGS: readonly string[] = [
-  parse(readFileSync(join(ROOT, 'helm/flyball/values.yaml'), 'utf8')).etcd.image.tag,
-  '3.6.8',
-];
+/** The tag that the chart asks for, and that of the charts in `fixtures/`. Both name the same program. */
+const FLYBALL_TAGS = [VERSION, '0.1.0'];
+const ETCD_TAGS = [ETCD_VERSION, '3.6.8'];
 
 /** Source files of programs by the names of their images. */
 export type Programs = Readonly<Record<string, string>>;
@@ -65,7 +63,8 @@ function createImageFolder(): string {
 
 async function writeUsualImages(folder: string): Promise<void> {
   await createAppLayer(join(folder, 'app'));
-  await writeArchive(folder, 'flyball.dev/flyball:0.1.0', ['node', 'app'], APP_START.command);
+  for (const tag of FLYBALL_TAGS)
+    await writeArchive(folder, `flyball.dev/flyball:${tag}`, ['node', 'app'], APP_START.command);
   mkdirSync(join(folder, 'etcd/usr/local/bin'), { recursive: true });
   const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
   copyFileSync(etcd, join(folder, 'etcd/usr/local/bin/etcd'));

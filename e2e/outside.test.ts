@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFailed } from 'vitest';
+import { IMAGE } from '../scripts/release/version.ts';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
 import { scriptOf } from './manual.ts';
@@ -49,7 +50,7 @@ it('an operator outside the cluster injects sidecars, and they enforce its polic
   }).trim();
   const urls = `--listen-client-urls ${ETCD_URL} --advertise-client-urls ${ETCD_URL} --listen-peer-urls http://127.0.0.1:15578`;
   await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
-  const image = { 'REGISTRY/flyball:0.1.0': 'flyball.dev/flyball:0.1.0' };
+  const image = { 'REGISTRY/flyball:VERSION': IMAGE };
   const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
   await start('operator.log', scriptOf('docs/kubernetes/install.md#run-the-operator', placeholders));
   onTestFailed(() => void process.stderr.write(logOf('operator.log')));

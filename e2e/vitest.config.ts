@@ -5,6 +5,7 @@ import { SummaryReporter } from '../scripts/summary-reporter.ts';
 import { TESTBED } from './cluster/cluster.ts';
 
 const hasFaults = process.env.FLYBALL_FAULTS !== undefined;
+const hasRelease = process.env.FLYBALL_RELEASE !== undefined;
 
 // Tests on a cluster: each file has its own.
 export default defineConfig({
@@ -12,8 +13,8 @@ export default defineConfig({
     name: 'e2e',
     dir: import.meta.dirname,
     include: ['**/*.test.ts'],
-    // They take half an hour: `make e2e-faults`.
-    exclude: hasFaults ? [] : ['faults/**'],
+    // Long runs: `make e2e-faults` and `make release-test`.
+    exclude: [...(hasFaults ? [] : ['faults/**']), ...(hasRelease ? [] : ['release/**'])],
     globalSetup: ['cluster/kubernetes-version.ts', 'setup.ts'].map(
       (file) => `${import.meta.dirname}/${file}`,
     ),

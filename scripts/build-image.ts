@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { APP_START, createAppLayer } from './image/app-layer.ts';
 import { createNodeLayer } from './image/node-layer.ts';
 import { writeImage } from './image/oci-image.ts';
+import { IMAGE } from './release/version.ts';
 
-const [file = 'flyball.tar', name = 'flyball.dev/flyball:dev'] = process.argv.slice(2);
+const [file = 'flyball.tar', name = IMAGE] = process.argv.slice(2);
 const folder = mkdtempSync(join(tmpdir(), 'flyball-layers-'));
 try {
   const [node, app] = [join(folder, 'node'), join(folder, 'app')];

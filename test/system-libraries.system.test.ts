@@ -5,9 +5,10 @@ import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/s
 import { folderOf } from './temporary-folder.ts';
 
 it('each library of Node has its package, its licence and its hash, and the distribution is named', () => {
-  const paths = findSystemLibraries();
+  const libraries = findSystemLibraries();
+  const paths = libraries.map(({ path }) => path);
   expect(paths).toContainEqual(expect.stringContaining('/libc.so'));
-  expect(describeSystemLibraries(paths)).toMatchObject([
+  expect(describeSystemLibraries(libraries)).toMatchObject([
     ...paths.map((value) => ({
       purl: expect.stringMatching(/^pkg:deb\/\w+\/lib\S+@\d\S+\?arch=\w+&distro=\S+&upstream=\S+$/),
       licenses: [{ expression: expect.stringContaining('GPL-') }],
@@ -19,6 +20,7 @@ it('each library of Node has its package, its licence and its hash, and the dist
 });
 
 it('a library of no package is named by its file, and gets no guessed licence', () => {
-  const [library, ...others] = describeSystemLibraries([folderOf({ 'libown.so': '' }).pathOf('libown.so')]);
+  const file = folderOf({ 'libown.so': '' }).pathOf('libown.so');
+  const [library, ...others] = describeSystemLibraries([{ path: '/lib/libown.so', file }]);
   expect([library?.purl, library?.licenses, others]).toEqual(['pkg:generic/libown.so', undefined, []]);
 });

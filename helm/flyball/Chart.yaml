@@ -2,6 +2,6 @@ apiVersion: v2
 name: flyball
 description: 'The governor for AI agents: rate limits, budgets and backpressure for their LLM and tool calls'
 type: application
-version: 0.2.0
-appVersion: 0.1.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: '>=1.34.0-0'

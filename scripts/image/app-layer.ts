@@ -19,9 +19,10 @@ export const APP_START: Pick<Image, 'command' | 'user'> = {
   user: '65532:65532',
 };
 
-/** Creates the layer in `directory`. Its SBOM covers the Node layer too. */
-export async function createAppLayer(directory: string): Promise<void> {
+/** Creates the layer in `directory`. Its SBOM covers the Node layer too, which has these `libraries`. */
+export async function createAppLayer(directory: string, libraries = findSystemLibraries()): Promise<void> {
   const app = join(directory, 'app');
-  cpSync(new URL('../../package.json', import.meta.url), join(app, 'package.json'));
-  await writeDist(app, { components: describeSystemLibraries(findSystemLibraries()) });
+  for (const file of ['package.json', 'LICENSE'])
+    cpSync(new URL(`../../${file}`, import.meta.url), join(app, file));
+  await writeDist(app, { components: describeSystemLibraries(libraries) });
 }

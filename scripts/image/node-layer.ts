@@ -1,13 +1,31 @@
-// The layer below every image of ours: Node, the libraries that it needs, and nothing else.
+// The layer below every image of ours: Node, the libraries that it needs, their licences, and nothing else.
 
-import { chmodSync, cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { findSystemLibraries } from './system-libraries.ts';
+import { chmodSync, cpSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { findSystemLibraries, type SystemLibrary } from './system-libraries.ts';
 
-/** Creates the layer in `directory`, from the Node that runs this script. */
-export function createNodeLayer(directory: string): void {
-  copy(process.execPath, join(directory, 'usr/local/bin/node'));
-  for (const library of findSystemLibraries()) copy(realpathSync(library), join(directory, library));
+/** The files of Node for one platform. */
+export type NodeFiles = { readonly program: string; readonly license: string };
+
+/** The copyright files of Debian's packages refer to these for the terms. */
+const COMMON_LICENSES = ['GPL-3', 'LGPL-2.1'].map((name) => `/usr/share/common-licenses/${name}`);
+
+/** Creates the layer in `directory`, by default from the Node that runs this script. */
+export function createNodeLayer(
+  directory: string,
+  node: NodeFiles = findOwnNode(),
+  libraries: readonly SystemLibrary[] = findSystemLibraries(),
+): void {
+  const copy = (from: string, to: string): void => cpSync(from, join(directory, to), { dereference: true });
+  copy(node.program, 'usr/local/bin/node');
+  copy(node.license, 'usr/share/doc/node/LICENSE');
+  for (const { path, file, owner } of libraries) {
+    copy(file, path);
+    // Minimal systems are installed without documentation.
+    if (owner && existsSync(owner.copyrightFile))
+      copy(owner.copyrightFile, `usr/share/doc/${owner.name}/copyright`);
+  }
+  for (const file of COMMON_LICENSES.filter(existsSync)) copy(file, file);
   mkdirSync(join(directory, 'etc'), { recursive: true });
   mkdirSync(join(directory, 'tmp'), { recursive: true });
   // Set the mode afterwards, because the builder's umask would apply to mkdir.
@@ -16,7 +34,12 @@ export function createNodeLayer(directory: string): void {
   writeFileSync(join(directory, 'etc/passwd'), 'nobody:x:65534:65534:nobody:/:/\n');
 }
 
-function copy(from: string, to: string): void {
-  mkdirSync(dirname(to), { recursive: true });
-  cpSync(from, to);
+function findOwnNode(): NodeFiles {
+  // The package `node` installs the package of this platform, which alone has the licence.
+  const root = join(import.meta.dirname, '../..');
+  const [license] = globSync('node_modules/{node/node_modules/,}node-{linux,darwin,bin-darwin}-*/LICENSE', {
+    cwd: root,
+  });
+  if (license === undefined) throw new Error("Node's licence is not in node_modules: run make clean install");
+  return { program: process.execPath, license: join(root, license) };
 }

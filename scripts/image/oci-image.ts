@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { writeTar } from './tar.ts';
 
 export type Image = {
   /** NAME:TAG, with the registry where there is one. */
@@ -25,59 +26,98 @@ export type Image = {
   readonly user: string;
 };
 
+/** An image whose layers differ by architecture, such as `amd64`. */
+export type MultiArchImage = Omit<Image, 'layers'> & {
+  readonly layers: ReadonlyMap<string, Image['layers']>;
+};
+
+/** This machine's processor, as images and Go name it. */
+export const OWN_ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
+
 type Descriptor = { readonly mediaType: string; readonly digest: string; readonly size: number };
 
 const OCI = 'application/vnd.oci.image';
 
-/** Keeps the builder's user names and file times out of the image. */
-const REPRODUCIBLE = [
-  '--sort=name',
-  '--mtime=@0',
-  '--owner=0',
-  '--group=0',
-  '--numeric-owner',
-  '--format=gnu',
-];
+/** Writes an image for this machine's processor. Its layers are not compressed, so it is quick to write and to load. */
+export function writeImage(image: Image, file: string): Promise<void> {
+  return writeLayout(image.name, file, (blobs) => addManifest(blobs, image, OWN_ARCHITECTURE, false));
+}
 
-/** Writes the image to a file. Throws when tar fails. */
-export async function writeImage({ name, layers, command, user }: Image, file: string): Promise<void> {
+/** Writes an image for a registry. Its layers are compressed, so a push changes no digest. */
+export function writeMultiArchImage(image: MultiArchImage, file: string): Promise<void> {
+  return writeLayout(image.name, file, async (blobs) => {
+    const manifests: Descriptor[] = [];
+    for (const [architecture, layers] of image.layers)
+      manifests.push(await addManifest(blobs, { ...image, layers }, architecture, true));
+    const mediaType = `${OCI}.index.v1+json`;
+    return addJson(blobs, mediaType, { schemaVersion: 2, mediaType, manifests });
+  });
+}
+
+/** The SHA-256 of a file, in hexadecimal. */
+export async function hashFile(file: string): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
+  return hash.digest('hex');
+}
+
+async function writeLayout(
+  name: string,
+  file: string,
+  add: (blobs: string) => Promise<Descriptor>,
+): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-image-'));
   try {
     const blobs = join(folder, 'blobs', 'sha256');
     mkdirSync(blobs, { recursive: true });
-    const descriptors: Descriptor[] = [];
-    for (const layer of layers) descriptors.push(await addLayer(blobs, layer));
-    const platform = { architecture: process.arch === 'x64' ? 'amd64' : process.arch, os: 'linux' };
-    const config = addJson(blobs, `${OCI}.config.v1+json`, {
-      created: '1970-01-01T00:00:00Z',
-      ...platform,
-      rootfs: { type: 'layers', diff_ids: descriptors.map(({ digest }) => digest) },
-      config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'] },
-    });
-    const mediaType = `${OCI}.manifest.v1+json`;
-    const manifest = addJson(blobs, mediaType, { schemaVersion: 2, mediaType, config, layers: descriptors });
     const annotations = {
       'io.containerd.image.name': name,
       'org.opencontainers.image.ref.name': tagOf(name),
     };
-    const index = { schemaVersion: 2, manifests: [{ ...manifest, platform, annotations }] };
+    const index = { schemaVersion: 2, manifests: [{ ...(await add(blobs)), annotations }] };
     writeFileSync(join(folder, 'index.json'), JSON.stringify(index));
     writeFileSync(join(folder, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}');
-    execFileSync('tar', [...REPRODUCIBLE, '-C', folder, '-cf', file, 'oci-layout', 'index.json', 'blobs']);
+    writeTar(file, folder, ['oci-layout', 'index.json', 'blobs']);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-async function addLayer(blobs: string, directory: string): Promise<Descriptor> {
-  const file = join(blobs, 'new');
-  execFileSync('tar', [...REPRODUCIBLE, '-C', directory, '-cf', file, '.']);
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
-  const hex = hash.digest('hex');
+async function addManifest(
+  blobs: string,
+  { layers: directories, command, user }: Image,
+  architecture: string,
+  isCompressed: boolean,
+): Promise<Descriptor & { readonly platform: object }> {
+  const [layers, diffIds]: [Descriptor[], string[]] = [[], []];
+  for (const directory of directories) {
+    const file = join(blobs, 'new');
+    writeTar(file, directory, ['.']);
+    const plain = await hashFile(file);
+    diffIds.push(`sha256:${plain}`);
+    layers.push(
+      isCompressed ? await addCompressed(blobs, file) : addFile(blobs, `${OCI}.layer.v1.tar`, file, plain),
+    );
+  }
+  const platform = { architecture, os: 'linux' };
+  const config = addJson(blobs, `${OCI}.config.v1+json`, {
+    created: '1970-01-01T00:00:00Z',
+    ...platform,
+    rootfs: { type: 'layers', diff_ids: diffIds },
+    config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'] },
+  });
+  const mediaType = `${OCI}.manifest.v1+json`;
+  return { ...addJson(blobs, mediaType, { schemaVersion: 2, mediaType, config, layers }), platform };
+}
+
+async function addCompressed(blobs: string, file: string): Promise<Descriptor> {
+  execFileSync('gzip', ['--no-name', file]);
+  return addFile(blobs, `${OCI}.layer.v1.tar+gzip`, `${file}.gz`, await hashFile(`${file}.gz`));
+}
+
+function addFile(blobs: string, mediaType: string, file: string, hex: string): Descriptor {
   renameSync(file, join(blobs, hex));
-  const { size } = statSync(join(blobs, hex));
-  return { mediaType: `${OCI}.layer.v1.tar`, digest: `sha256:${hex}`, size };
+  return { mediaType, digest: `sha256:${hex}`, size: statSync(join(blobs, hex)).size };
 }
 
 function addJson(blobs: string, mediaType: string, value: unknown): Descriptor {

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 import { parseEnv } from 'node:util';
 import type { Component } from '../bundle/sbom.ts';
 
@@ -13,19 +13,51 @@ const LICENSES = [
   [/^lib(?:atomic|gcc_s|stdc\+\+)\./, 'GPL-3.0-or-later WITH GCC-exception-3.1'],
 ] as const;
 
-/** The paths under which the Node that runs this script loads its libraries. */
-export function findSystemLibraries(): string[] {
-  return execFileSync('ldd', [process.execPath], { encoding: 'utf8' }).match(/\/\S+/g) ?? [];
+type Release = { readonly name: string; readonly version: string };
+type DebianPackage = Release & { readonly arch: string; readonly source: string };
+
+export type SystemLibrary = {
+  /** Where Node loads it from. */
+  readonly path: string;
+  /** Where it is on the machine that builds. */
+  readonly file: string;
+  /** Its package and that package's copyright file, if it comes from one. */
+  readonly owner?: DebianPackage & { readonly copyrightFile: string };
+};
+
+/** For the `--show` of dpkg-query and dpkg-deb. */
+export const SHOW_FORMAT = `--showformat=${['Package', 'Version', 'Architecture', 'source:Package']
+  .map((field) => `\${${field}}`)
+  .join(' ')}`;
+
+/** The owner of a library, from what `SHOW_FORMAT` prints. The package's files are below `root`. */
+export function toOwner(shown: string, root: string): NonNullable<SystemLibrary['owner']> {
+  const [name = '', version = '', arch = '', source = ''] = shown.split(' ');
+  return { name, version, arch, source, copyrightFile: join(root, 'usr/share/doc', name, 'copyright') };
+}
+
+/** The libraries of the Node that runs this script. */
+export function findSystemLibraries(): SystemLibrary[] {
+  const paths = execFileSync('ldd', [process.execPath], { encoding: 'utf8' }).match(/\/\S+/g) ?? [];
+  return paths.map((path) => {
+    const file = realpathSync(path);
+    // Where /lib is a link to /usr/lib, dpkg may know the file under either path.
+    const [name] = /^\S+(?=: \/)/m.exec(askDpkg('--search', file, file.replace(/^\/usr/, ''))) ?? [];
+    return {
+      path,
+      file,
+      ...(name !== undefined && { owner: toOwner(askDpkg('--show', SHOW_FORMAT, name), '/') }),
+    };
+  });
 }
 
 /**
- * One component for each of these files, with its hash. Where dpkg knows the file, it has the name and version of its
- * package, by which scanners find advisories, and the distribution is listed too.
+ * One component for each library, with its hash. One from a package has that package's name and version, by which
+ * scanners find advisories, and the distribution is listed too.
  */
-export function describeSystemLibraries(paths: readonly string[]): Component[] {
-  const files = paths.map((path) => ({ path, owner: findOwner(realpathSync(path)) }));
+export function describeSystemLibraries(files: readonly SystemLibrary[]): Component[] {
   const system = files.some(({ owner }) => owner !== undefined) ? readSystem() : undefined;
-  const libraries = files.map(({ path, owner }): Component => {
+  const libraries = files.map(({ path, file, owner }): Component => {
     const [, expression] = LICENSES.find(([pattern]) => pattern.test(basename(path))) ?? [];
     return {
       type: 'library',
@@ -33,15 +65,12 @@ export function describeSystemLibraries(paths: readonly string[]): Component[] {
       purl: `pkg:generic/${encodeURIComponent(basename(path))}`,
       ...(owner && system && toDebianNames(owner, system)),
       ...(expression !== undefined && { licenses: [{ expression }] }),
-      hashes: [{ alg: 'SHA-256', content: createHash('sha256').update(readFileSync(path)).digest('hex') }],
+      hashes: [{ alg: 'SHA-256', content: createHash('sha256').update(readFileSync(file)).digest('hex') }],
       properties: [{ name: 'flyball:path', value: path }],
     };
   });
   return system === undefined ? libraries : [...libraries, { type: 'operating-system', ...system }];
 }
-
-type Release = { readonly name: string; readonly version: string };
-type DebianPackage = Release & { readonly arch: string; readonly source: string };
 
 function toDebianNames(
   { name, version, arch, source }: DebianPackage,
@@ -50,16 +79,6 @@ function toDebianNames(
   const release = [name, version].map(encodeURIComponent).join('@');
   const qualifiers = `arch=${arch}&distro=${system.name}-${system.version}&upstream=${encodeURIComponent(source)}`;
   return { name, version, purl: `pkg:deb/${system.name}/${release}?${qualifiers}` };
-}
-
-function findOwner(file: string): DebianPackage | undefined {
-  // Where /lib is a link to /usr/lib, dpkg may know the file under either path.
-  const [owner] = /^\S+(?=: \/)/m.exec(askDpkg('--search', file, file.replace(/^\/usr/, ''))) ?? [];
-  if (owner === undefined) return undefined;
-  const format = ['Package', 'Version', 'Architecture', 'source:Package'].map((field) => `\${${field}}`);
-  const shown = askDpkg('--show', `--showformat=${format.join(' ')}`, owner);
-  const [name = '', version = '', arch = '', source = ''] = shown.split(' ');
-  return { name, version, arch, source };
 }
 
 /** Empty if the system has no dpkg. */

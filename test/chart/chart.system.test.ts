@@ -11,6 +11,7 @@ import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
+import { VERSION } from '../../scripts/release/version.ts';
 import { find, type Manifest, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;
@@ -110,7 +111,7 @@ describe('the chart', () => {
       [...podsOf(render(...EVERYTHING, ...own, ...values)).values()]
         .flatMap(({ spec }) => spec.containers.map(({ image }) => image))
         .sort();
-    const flyball = 'registry.bank/flyball:0.1.0';
+    const flyball = `registry.bank/flyball:${VERSION}`;
     const etcd = expect.stringMatching(/^registry\.bank\/etcd:3\.6\.\d+$/);
     expect(imagesOf()).toEqual([etcd, etcd, flyball, flyball]);
     const pinned = 'registry.bank/flyball@sha256:12';

@@ -1,23 +1,26 @@
-// The commands of the manual that bring the images to a registry, with a real registry on loopback.
+// How images and chart get to a registry, with a real registry on loopback.
 
 import { execFile, spawn } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { parse } from 'yaml';
 import { INSTALL } from '../../cli/doctor/components.ts';
 import { scriptOf } from '../../e2e/manual.ts';
 import { APP_START } from '../../scripts/image/app-layer.ts';
-import { writeImage } from '../../scripts/image/oci-image.ts';
+import { writeMultiArchImage } from '../../scripts/image/oci-image.ts';
+import { writeChart } from '../../scripts/release/chart.ts';
+import { writeIndex } from '../../scripts/release/release-build.ts';
+import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
 import { createFolder } from '../folder.ts';
 import { findPrograms } from '../kube/api-server.ts';
 import { freePorts } from '../operator/store/etcd.ts';
-import { find, render } from './chart.ts';
+import { folderOf } from '../temporary-folder.ts';
+import { find, parse, render } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo takes it without TLS. */
+/** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo and helm take it without TLS. */
 async function startRegistry() {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const folder = createFolder();
@@ -36,45 +39,97 @@ async function startRegistry() {
   await expect
     .poll(async () => (await fetch(`http://${address}/v2/`)).status, { timeout: 120_000 })
     .toBe(200);
-  const PATH = `${findPrograms()}:${process.env.PATH}`;
+  const PATH = `${folder.path}:${findPrograms()}:${process.env.PATH}`;
+  const helm = `PATH=\${PATH#*:}; case $* in *oci://*) set -- "$@" --plain-http ;; esac; exec helm "$@"`;
+  writeFileSync(folder.pathOf('helm'), `#!/bin/sh\n${helm}\n`, { mode: 0o755 });
   const env = { PATH, HOME: folder.path };
   const shell = async (script: string): Promise<string> =>
     (await promisify(execFile)('sh', ['-ec', script], { cwd: ROOT, env })).stdout;
-  return { address, folder, shell };
+  return { address, shell };
 }
 
 it('the doctor and the manual install with the same command', () => {
   expect(scriptOf('docs/kubernetes/install.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
 });
 
-it('the manual pushes the images that its installation pulls', { timeout: 600_000 }, async () => {
-  const { address, folder, shell } = await startRegistry();
-  // In place of the etcd project's image, which has tags such as v3.6.0.
-  const { etcd } = parse(await shell('helm show values helm/flyball')) as {
-    etcd: { image: { tag: string } };
-  };
-  const source = `${address}/published/etcd:${etcd.image.tag.replace(/^v?/, 'v')}`;
-  mkdirSync(folder.pathOf('layer'));
-  await writeImage(
-    { name: source, layers: [folder.pathOf('layer')], command: ['etcd'], user: '0:0' },
-    folder.pathOf('etcd.tar'),
-  );
-  await shell(`skopeo copy oci-archive:${folder.pathOf('etcd.tar')} docker://${source}`);
+/** A release with the real chart. Its images are empty, and have these commands. */
+async function buildRelease(registry: string, commands = { flyball: 'flyball', etcd: 'etcd' }) {
+  const build = { registry, out: folderOf().path, work: folderOf().path };
+  const layers = new Map(['amd64', 'arm64'].map((arch) => [arch, [folderOf({ arch }).path]]));
+  const images = [
+    { file: 'flyball-image.tar', reference: `${registry}/flyball:${VERSION}`, command: [commands.flyball] },
+    { file: 'etcd-image.tar', reference: `${registry}/etcd:${ETCD_VERSION}`, command: [commands.etcd] },
+  ];
+  for (const { file, reference, command } of images)
+    await writeMultiArchImage({ name: reference, layers, command, user: '1:1' }, `${build.out}/${file}`);
+  await writeIndex(build.out, [...images, writeChart(build)]);
+  return { out: build.out, publish: `scripts/publish-release ${build.out}` };
+}
 
-  const places = { REGISTRY: `${address}/mine`, ETCD_SOURCE: `${address}/published/etcd` };
-  await shell(
-    scriptOf('docs/kubernetes/install.md#the-images', {
-      'make ': 'make -o node_modules/.installed ',
-      ...places,
-    }),
+const imagesOf = (chart: ReturnType<typeof render>): string[] =>
+  [find(chart, 'Deployment', 'limits'), find(chart, 'StatefulSet', 'limits-etcd')].map(
+    ({ spec }) => spec.template.spec.containers[0].image,
   );
 
-  const chart = render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', places.REGISTRY) ?? '');
-  const startOf = async (kind: string, name: string): Promise<unknown> => {
-    const { image } = find(chart, kind, name).spec.template.spec.containers[0];
-    expect(image).toContain(places.REGISTRY);
-    return JSON.parse(await shell(`skopeo inspect --config docker://${image}`)).config.Entrypoint;
-  };
-  expect(await startOf('Deployment', 'limits')).toEqual(APP_START.command);
-  expect(await startOf('StatefulSet', 'limits-etcd')).toEqual(['etcd']);
+it('`make image` builds the image that the chart names, with the licences of what it holds', {
+  timeout: 600_000,
+}, async () => {
+  const [{ path }, run] = [folderOf(), promisify(execFile)];
+  await run('make', ['-o', 'node_modules/.installed', 'image'], { cwd: ROOT });
+  const script = `skopeo copy --quiet oci-archive:${ROOT}flyball.tar:${VERSION} dir:image
+    for layer in $(ls -S image | head -2); do tar -xf image/$layer; done`;
+  await run('sh', ['-ec', script], { cwd: path });
+  const read = (file: string): string => readFileSync(`${path}/${file}`, 'utf8');
+  const { stdout: index } = await run('tar', ['-xOf', `${ROOT}flyball.tar`, 'index.json']);
+  expect(index).toContain(`"io.containerd.image.name":"${imagesOf(render())[0]}"`);
+  const { stdout } = await run(`${path}${APP_START.command[0]}`, [
+    `${path}${APP_START.command.at(-1)}`,
+    '--version',
+  ]);
+  expect(stdout).toBe(`${VERSION}\n`);
+  expect(read('app/LICENSE')).toContain('Apache License');
+  expect(read('app/dist/bundle/licenses.txt')).toMatch(/Pydantic Services[\s\S]+Berri AI/);
+  expect(read('usr/share/doc/node/LICENSE')).toContain('Copyright Node.js contributors');
+  expect(read('usr/share/doc/libc6/copyright')).toContain('Free Software Foundation');
+});
+
+it('a published chart pulls the images of its release, and the manual mirrors them for both processors', async () => {
+  const { address, shell } = await startRegistry();
+  const [SOURCE, REGISTRY] = [`${address}/published`, `${address}/mine`];
+  await shell((await buildRelease(SOURCE)).publish);
+  const chart = await shell(
+    `helm template limits oci://${SOURCE}/charts/flyball --version ${VERSION} --kube-version 1.36.0`,
+  );
+  const published = imagesOf(parse(chart));
+  expect(published).toEqual([`${SOURCE}/flyball:${VERSION}`, `${SOURCE}/etcd:${ETCD_VERSION}`]);
+
+  await shell(scriptOf('docs/kubernetes/install.md#the-images', { SOURCE, REGISTRY, VERSION }));
+
+  const mirrored = imagesOf(render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', REGISTRY) ?? ''));
+  const indexOf = (image: string): Promise<string> => shell(`skopeo inspect --raw docker://${image}`);
+  expect(await Promise.all(mirrored.map(indexOf))).toEqual(await Promise.all(published.map(indexOf)));
+  const config = await shell(`skopeo --override-arch arm64 inspect --config docker://${mirrored[1]}`);
+  expect(JSON.parse(config)).toMatchObject({ architecture: 'arm64', config: { Entrypoint: ['etcd'] } });
+});
+
+it('publishing can be repeated, but moves no tag and pushes no changed file', async () => {
+  const { address, shell } = await startRegistry();
+  const { out, publish } = await buildRelease(address);
+  const digests = await shell(publish);
+  expect(digests.replaceAll(/@sha256:\w{64}/g, '')).toBe(
+    `${address}/flyball\n${address}/etcd\n${address}/charts/flyball\n`,
+  );
+
+  const otherFlyball = await buildRelease(address, { flyball: 'other', etcd: 'etcd' });
+  await expect(shell(otherFlyball.publish)).rejects.toThrow(
+    'exists with other content: give this release a new version',
+  );
+  // An etcd that is kept is not ours to sign.
+  const otherEtcd = await buildRelease(address, { flyball: 'flyball', etcd: 'other' });
+  expect(await shell(otherEtcd.publish)).toBe(digests.replace(/^.*\/etcd@.*\n/m, ''));
+  expect(await shell(publish)).toBe(digests);
+
+  writeFileSync(`${out}/etcd-image.tar`, 'changed');
+  await expect(shell(publish)).rejects.toThrow('the files have changed since they were built');
+  await expect(shell('scripts/publish-release /nowhere')).rejects.toThrow('has no release: run make release');
 });

@@ -1,0 +1,127 @@
+// The release that `make release-test` has built is published to a registry with TLS and a password, and installed from
+// there as the manual says. Each test builds on the previous ones.
+
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
+import { AgentsUnderLimit } from '../agents-under-limit.ts';
+import { TESTBED } from '../cluster/cluster.ts';
+import { runProgram } from '../cluster/program.ts';
+import { Installation } from '../installation.ts';
+import { scriptOf } from '../manual.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+
+/** On the node's loopback address, for which containerd accepts any certificate. The Makefile builds for it. */
+const HOST = '127.0.0.1:5000';
+const REGISTRY = `${HOST}/platform`;
+
+const ACCOUNT = 'platform:password-of-the-test';
+/** The same account, hashed with bcrypt. */
+const HTPASSWD = 'platform:$2b$04$abcdefghijklmnopqrstuuiCLxrMXrqX/R6PGqoMOjmYNI7I5XfIG';
+
+const folder = mkdtempSync(join(tmpdir(), 'flyball-registry-'));
+const pathOf = (name: string): string => join(folder, name);
+const AUTH_FILE = pathOf('auth.json');
+
+let flyball: Installation;
+
+/** Runs a script outside the checkout, with trust in the registry's certificate and without its password. */
+const shell = (script: string): Promise<string> =>
+  flyball.cluster.run('sh', [
+    '-ec',
+    `cd "$0"\nexport HOME="$0" SSL_CERT_FILE="$0/tls.crt"\n${script}`,
+    folder,
+  ]);
+
+/** The registry runs on the node, and ends with it. */
+async function startRegistry(): Promise<void> {
+  const tls = { certificate: pathOf('tls.crt'), key: pathOf('tls.key') };
+  const request =
+    'req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=registry -addext subjectAltName=IP:127.0.0.1';
+  await runProgram('openssl', [...request.split(' '), '-keyout', tls.key, '-out', tls.certificate]);
+  writeFileSync(pathOf('htpasswd'), HTPASSWD);
+  writeFileSync(AUTH_FILE, JSON.stringify({ auths: { [HOST]: { auth: btoa(ACCOUNT) } } }));
+  const settings = {
+    version: '0.1',
+    http: { addr: HOST, tls },
+    auth: { htpasswd: { realm: 'test', path: pathOf('htpasswd') } },
+    storage: { filesystem: { rootdirectory: pathOf('data') } },
+  };
+  writeFileSync(pathOf('registry.yaml'), JSON.stringify(settings));
+  await flyball.cluster.onNode(`docker-registry serve ${pathOf('registry.yaml')} >${pathOf('log')} 2>&1 &`);
+  const ask = `curl --silent --cacert tls.crt https://${HOST}/v2/`;
+  await expect.poll(() => shell(ask), { timeout: 60_000 }).toContain('UNAUTHORIZED');
+}
+
+beforeAll(async () => {
+  if (!existsSync(TESTBED))
+    throw new Error('the registry needs the network of the testbed: set FLYBALL_TESTBED');
+  flyball = await Installation.create('flyball-release');
+});
+
+afterAll(async () => {
+  await flyball?.cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+const ofPods = (namespace: string, field: string): Promise<string> =>
+  flyball.kubectl('get', 'pods', '-n', namespace, '-o', `jsonpath={.items[*]${field}}`);
+
+it('the release is published', async () => {
+  await startRegistry();
+  const publish = `make --no-print-directory -C ${ROOT} publish`;
+  await expect(shell(publish)).rejects.toThrow(/authentication required|unauthorized/);
+  const digests = await shell(`REGISTRY_AUTH_FILE=${AUTH_FILE} HELM_REGISTRY_CONFIG=${AUTH_FILE} ${publish}`);
+  expect(digests.match(/@sha256:\w{64}$/gm)).toHaveLength(3);
+});
+
+it('three commands install it, with both images from the registry', { timeout: 360_000 }, async () => {
+  const script = scriptOf('docs/kubernetes/install.md#from-a-release', { REGISTRY, VERSION, AUTH_FILE });
+  expect(script.match(/^\w/gm)).toHaveLength(3);
+  await shell(script);
+  expect(new Set((await ofPods('flyball', '.spec.containers[*].image')).split(' '))).toEqual(
+    new Set([`${REGISTRY}/flyball:${VERSION}`, `${REGISTRY}/etcd:${ETCD_VERSION}`]),
+  );
+});
+
+it('the folder from `helm pull` serves the commands that name helm/flyball', {
+  timeout: 360_000,
+}, async () => {
+  // The node has the image now. With Always, a sidecar needs the password as on any other node.
+  await shell(`helm pull oci://${REGISTRY}/charts/flyball --version ${VERSION} --untar --untardir helm --registry-config ${AUTH_FILE}
+    helm upgrade flyball helm/flyball --namespace flyball --reuse-values --wait --set image.pullPolicy=Always`);
+  // An operator that is still ending could inject the old pull policy.
+  const policies = () => ofPods('flyball', '.spec.containers[*].imagePullPolicy');
+  await expect
+    .poll(async () => (await policies()).match(/IfNotPresent/g), { timeout: 120_000 })
+    .toHaveLength(1);
+});
+
+it('sidecars are pulled only with the secret of their namespace', { timeout: 360_000 }, async () => {
+  await flyball.kubectl('create', 'namespace', 'agents');
+  await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
+  await flyball.apply('agents.yaml');
+  await expect
+    .poll(() => ofPods('agents', '.status.initContainerStatuses[*].state.waiting.reason'), {
+      timeout: 120_000,
+    })
+    .toMatch(/ErrImagePull|ImagePullBackOff/);
+
+  await shell(scriptOf('docs/kubernetes/install.md#pull-secrets-for-agents', { AUTH_FILE }));
+
+  await flyball.kubectl('delete', 'pods', '--all', '-n', 'agents', '--wait=false');
+  await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
+});
+
+it('a policy is enforced, and the released plugin finds no error', async () => {
+  await flyball.apply('policy.yaml');
+  await flyball.waitFor('Enforced=True');
+  const agents = new AgentsUnderLimit(flyball);
+  await agents.recover(60_000);
+  expect((await agents.during(() => agents.recover(60_000))).over).toBe(0);
+  await shell(`tar -xzf ${ROOT}/dist/release/kubectl-flyball-${VERSION}-linux-amd64.tar.gz
+    PATH=$PWD/bin:$PATH kubectl flyball doctor`);
+});

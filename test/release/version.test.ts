@@ -1,0 +1,43 @@
+// Flyball has one version. package.json has it, and these files repeat it.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { findProblems } from '../../scripts/release/release-build.ts';
+import { IMAGE, VERSION } from '../../scripts/release/version.ts';
+
+it.each([
+  ['package-lock.json', `\n  "version": "${VERSION}",`],
+  ['helm/flyball/Chart.yaml', `\nversion: ${VERSION}\nappVersion: ${VERSION}\n`],
+  ['deploy/container/Containerfile', `\nARG IMAGE=${IMAGE}\n`],
+  ['clients/typescript/package.json', `\n  "version": "${VERSION}",`],
+  ['clients/python/pyproject.toml', `\nversion = "${VERSION}"\n`],
+  ['docs/guides/your-own-code.md', `flyball-client-${VERSION}.tgz`],
+  ['docs/guides/your-own-code.md', `flyball_client-${VERSION}-py3`],
+])('%s has the version of the package', (file, text) => {
+  expect(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')).toContain(text);
+});
+
+it.each([
+  'example.com',
+  'localhost',
+  'registry:5000',
+  '127.0.0.1:5000/a/b-c',
+  'eu.example.com/my_team',
+])('a release can be built for %s', (registry) => {
+  expect(findProblems(registry, 'https://example.com/v1/')).toEqual([]);
+});
+
+it.each([
+  '',
+  'platform',
+  'oci://example.com',
+  'example.com/',
+  'example.com/Team',
+  'example.com/a:1',
+  'a.b c',
+])('a release is not built for "%s", and the message says what to give', (registry) => {
+  expect(findProblems(registry, 'example.com')).toEqual([
+    expect.stringContaining(`REGISTRY is "${registry}": give HOST`),
+    expect.stringContaining('DOWNLOAD_URL is "example.com": give'),
+  ]);
+});
