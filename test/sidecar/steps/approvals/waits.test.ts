@@ -226,10 +226,10 @@ it('calls that have not heard of their question hear at once when an equal call 
   const { send, pass, approve, results } = startGate(PAYMENTS);
   const impatient = { ...MCP_HOLD, maxHoldMs: 0, personWaitMs: 0 };
   send(impatient);
-  await pass(0);
+  await pass(1);
   await approve();
   send(impatient);
   send(impatient);
-  await pass(STEP_MS / 1_000);
+  await pass(0);
   expect(results.map(([result]) => result)).toEqual(['APPROVAL_PENDING', 'allowed', 'APPROVAL_PENDING']);
 });
