@@ -5,6 +5,7 @@ import type { FinalDecision } from '../../core/decide/decision.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import { GRANT_MS } from '../../core/lease/protocol/clocks.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
@@ -15,6 +16,8 @@ export class WaitingCall {
   #grants: SharedGrant[] = [];
   /** The rules that `grants` cover. */
   #granted: readonly LimitRule[] = [];
+  /** When the oldest of `grants` arrived. */
+  #grantedMs = 0;
   /** The rules whose grants were returned during a hold. */
   #givenBack: readonly LimitRule[] = [];
   #shadow: Denial | undefined;
@@ -69,7 +72,7 @@ export class WaitingCall {
     this.#sentAtMs = undefined;
     this.#ownerWaitMs += Math.max(0, tookMs - answer.heldMs);
     if (answer.kind === 'denied') return;
-    this.#grants.push(answer.grant);
+    if (this.#grants.push(answer.grant) === 1) this.#grantedMs = nowMs;
     this.#shadow ??= answer.shadow;
     this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
     const { maxHoldMs, terms } = this.#request;
@@ -79,6 +82,8 @@ export class WaitingCall {
       terms: toTerms(terms, rules, answer),
     };
     this.lower(answer.outputCap);
+    // An earlier grant has expired while this owner held the call, so all owners are asked again, together.
+    if (nowMs >= this.#grantedMs + GRANT_MS) this.giveBack(undefined, nowMs);
   }
 
   /**

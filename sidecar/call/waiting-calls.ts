@@ -124,7 +124,9 @@ export class WaitingCalls {
       return;
     }
     if (decision.kind === 'allow') {
-      const rules = waiting.takeGivenBack(nowMs);
+      // A rule that was removed meanwhile has no owner.
+      const { rules: active } = decision.chain.whole ?? decision.chain;
+      const rules = waiting.takeGivenBack(nowMs).filter((rule) => active.some(({ id }) => id === rule.id));
       if (rules.length > 0) {
         waiting.sentToOwners(nowMs);
         this.#reserveAtOwners(waiting, rules, decision);

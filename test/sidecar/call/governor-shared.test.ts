@@ -22,10 +22,12 @@ afterEach(() => governor?.close());
 /** One call under these rules whose reserve request has been sent to an owner. */
 function ask(...rules: readonly LimitRule[]) {
   const settled: unknown[] = [];
+  const asked: string[][] = [];
   let answer: (given: SharedAnswer) => void = () => undefined;
   governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock, {
     shared: {
-      reserve: (_request, _rules, answered) => {
+      reserve: (_request, wanted, answered) => {
+        asked.push(wanted.map(({ limit }) => limit));
         answer = answered;
         return () => settled.push('given up');
       },
@@ -47,6 +49,7 @@ function ask(...rules: readonly LimitRule[]) {
     governor,
     hold,
     call,
+    asked,
     settled,
     decided,
     grant: (heldMs = 0, alone: readonly LimitRule[] = []) =>
@@ -103,6 +106,23 @@ describe('a call that an owner has granted', () => {
     grant();
     expect(decided[1]?.[0].kind).toBe('allow');
     expect(settled).toHaveLength(2);
+  });
+
+  it.each([
+    ['keeps its grant if the owner of a new limit answers at once', 10, [shared], []],
+    ['reserves again if the owner of a new limit has held it', 5_000, [shared], [['shared', 'new']]],
+    ['does not reserve again under a limit that was removed', 5_000, [], [['new']]],
+  ])('%s', (_rule, heldMs, kept, askedAgain) => {
+    const { governor, asked, settled, decided, grant } = ask(shared);
+    const added = createRule({ limit: 'new', shape, shared: true });
+    governor.apply({ revision: 2, rules: [...kept, added], tools: [] });
+    grant();
+    clock.advance(heldMs);
+    grant(heldMs);
+    expect(asked).toEqual([['shared'], ['new'], ...askedAgain]);
+    expect(settled).toEqual(askedAgain.flatMap(() => [UNSENT, UNSENT]));
+    for (const _ of askedAgain) grant();
+    expect(decided.map(([{ kind }]) => kind)).toEqual(['allow']);
   });
 
   it('reports how long it waited for the answer, and how long it was held there', () => {
