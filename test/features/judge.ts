@@ -594,6 +594,8 @@ function* uselessWaits(story: Story): Generator<Violation> {
     const told = first?.ended?.denial;
     if (!first || !ended || retry.call.habit === 'hammers' || !isOfLimit(told) || !isOfLimit(ended.denial))
       continue;
+    // docs/reference/errors.md#the-announced-wait: of the owners of several policies, the first denial counts.
+    if (story.run.hasControl && told.policy?.name !== ended.denial.policy?.name) continue;
     const isAlone = story.trips.every(
       (other) =>
         other.caller === retry.caller ||

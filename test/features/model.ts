@@ -155,6 +155,7 @@ export type LogLine = Record<'event' | 'id' | 'outcome' | 'reason' | 'kind' | 't
 export type Run = {
   timeline: Seen[];
   log: LogLine[];
+  hasControl: boolean;
   /** The sum of each metric at the end, and what is left of each limit of `meter`. Absent after a shutdown. */
   books?: { metrics: Record<string, number>; left: Record<string, number> };
 };

@@ -222,7 +222,7 @@ class World {
     await drive(this.#closed);
     const lines = readFileSync(join(this.#folder, 'decisions.jsonl'), 'utf8').split('\n').filter(Boolean);
     const log = lines.map((line) => JSON.parse(line));
-    return { timeline, log, ...(books && { books }) };
+    return { timeline, log, hasControl: this.#scenario.hasControl === true, ...(books && { books }) };
   }
 
   async close(): Promise<void> {
