@@ -12,6 +12,7 @@ import { vi } from 'vitest';
 import { PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
+import { freePorts } from '../operator/store/etcd.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
 import { SILENT } from '../silent-log.ts';
 import { send } from './agents.ts';
@@ -171,11 +172,9 @@ class World {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const advertise = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
     // A replica reports only the address that it advertises, so its own port is chosen here.
-    const probe = createServer();
-    await once(probe.listen(0, '127.0.0.1'), 'listening');
-    const listen = { host: '127.0.0.1', port: (probe.address() as AddressInfo).port };
-    await once(probe.close(), 'close');
-    this.#link.target = listen.port;
+    const [port = 0] = await freePorts(1);
+    const listen = { host: '127.0.0.1', port };
+    this.#link.target = port;
     this.#replica = await this.#control.start(toText(this.#scenario.policies), {
       settings: { listen, advertise },
     });
