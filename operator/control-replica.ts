@@ -116,6 +116,7 @@ export class ControlReplica implements ClaimUser {
       register: this.#register,
       tasks: this.#tasks,
       page: this.pageData,
+      podLabels: options.podLabels,
       approvals: this.approvals.keeper,
       notices: this.notices,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log),

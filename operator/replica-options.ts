@@ -8,6 +8,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { RecordedPod } from './page/agent-records.ts';
+import type { LabelSource } from './sidecars/label-push.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = {
@@ -24,6 +25,8 @@ export type ControlReplicaOptions = {
   readonly budgetShares?: BudgetShares;
   /** The pods of agents. Only an operator has them. */
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
+  /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */
+  readonly podLabels?: LabelSource | undefined;
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;

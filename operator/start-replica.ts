@@ -30,7 +30,7 @@ import type { SidecarAccess } from './sidecars/sidecar-access.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
-export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss'> & {
+export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'podLabels'> & {
   /** Closed with the replica. */
   readonly store: Store;
   readonly source: PolicySource;
@@ -129,6 +129,7 @@ async function start(
     toCommand,
     onBudgetLoss,
     agentPods: parts.agentPods,
+    podLabels: parts.podLabels,
   });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);

@@ -2,7 +2,10 @@
 
 import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
+import { byNamespace } from '../../operator/kube/pods/agent-pod.ts';
 import { findObstacles } from '../../operator/kube/pods/control-route.ts';
+import { findMisselected, toFixedLag } from '../../operator/kube/status/sidecar-labels.ts';
+import { nameOf } from '../../operator/sidecars/sidecar-hello.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
@@ -20,6 +23,7 @@ import {
   restartOf,
   variableOf,
 } from './components.ts';
+import { selectablePods, selectingPolicies } from './policy-pods.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadResource } from './resources.ts';
 
 const notPulled: Check = {
@@ -135,13 +139,30 @@ const outdated: Check = {
     return toFindings(
       governedPods(cluster).filter(({ image }) => !images.includes(image)),
       (pods) => `the sidecars of ${countPods(pods)} are not of the image ${images[0]}`,
-      ({ namespace }) => ({ fix: `kubectl flyball upgrade -n ${namespace}` }),
+      toUpgrade,
+    );
+  },
+};
+
+const labelsNotFollowed: Check = {
+  name: 'labels-not-followed',
+  title: 'Labels have changed which policies select a pod, and its sidecar is too old to follow.',
+  severity: 'mistake',
+  find: (cluster) => {
+    const misselected = findMisselectedPods(cluster);
+    return toFindings(
+      governedPods(cluster).filter(({ pod: { metadata } }) =>
+        misselected.has(`${metadata.namespace}/${metadata.name}`),
+      ),
+      (pods) =>
+        `the sidecars of ${countPods(pods)} still select policies by the labels from the pod's creation`,
+      (group) => ({ ...toUpgrade(group), note: 'upgrade the control plane first, if it is as old' }),
     );
   },
 };
 
 export const SIDECAR_CHECKS: readonly Check[] = [
-  ...[notPulled, outOfMemory, hidden, notReady, notConnected, missing, outdated],
+  ...[notPulled, outOfMemory, hidden, notReady, notConnected, missing, outdated, labelsNotFollowed],
 ];
 
 type Fix = Pick<CheckFinding, 'fix' | 'note'>;
@@ -158,6 +179,27 @@ function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   );
   return governedPods(cluster).filter(
     ({ pod: { metadata } }) => !connected.has(`${metadata.namespace}/${metadata.name}`),
+  );
+}
+
+function toUpgrade({ namespace }: PodGroup): Fix {
+  return { fix: `kubectl flyball upgrade -n ${namespace}` };
+}
+
+/** NAMESPACE/NAME of the pods whose connected sidecars follow no labels, and so have the wrong policies. */
+function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
+  const sidecars = cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []);
+  // During an upgrade, a replica of an earlier version lists every sidecar as if it did not follow.
+  const following = new Set(sidecars.filter(({ followsLabels }) => followsLabels).map(nameOf));
+  const fixed = new Set(sidecars.map(nameOf).filter((name) => !following.has(name)));
+  const { pods, namespaceLabels } = selectablePods(cluster);
+  const lagging = [...pods.values()].flat().filter((pod) => fixed.has(nameOf(pod)));
+  const view = {
+    namespaceLabels,
+    pods: byNamespace(lagging.map((pod) => ({ ...pod, labelLag: toFixedLag(pod) }))),
+  };
+  return new Set(
+    selectingPolicies(cluster).flatMap(({ policy }) => findMisselected(policy, view).map(nameOf)),
   );
 }
 

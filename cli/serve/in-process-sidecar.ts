@@ -97,9 +97,9 @@ async function startOnFreePorts(
       report(event, standalone, confirmation);
       return;
     }
-    const { load, revision } = event;
+    const { load, revision, agent } = event;
     if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
-    announce(load, revision);
+    announce(load, revision, agent);
   };
   let failure: unknown;
   for (const ports of standalone.ports) {

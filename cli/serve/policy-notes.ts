@@ -21,28 +21,32 @@ type PolicyNotesOptions = {
 
 /**
  * Returns the callback that reports each load of policies. A second start attempt reads revision 1 again, which is
- * reported only once.
+ * reported only once. `agent` has the labels from a control plane, if they replace those of the settings.
  */
 export function announcePolicies({
   settings,
   terminal,
   budgets,
-}: PolicyNotesOptions): (load: PolicyLoad, revision: number) => void {
+}: PolicyNotesOptions): (load: PolicyLoad, revision: number, agent?: Selectable) => void {
   let isFirstReported = false;
   let reportedRevision = 0;
   let said: ReadonlySet<string> = new Set();
-  const announceReceived = (load: Extract<PolicyLoad, { kind: 'loaded' }>, revision: number): void => {
-    terminal.err(describeReceived(load, revision, { settings, said }));
+  const announceReceived = (
+    load: Extract<PolicyLoad, { kind: 'loaded' }>,
+    revision: number,
+    agent: Selectable,
+  ): void => {
+    terminal.err(describeReceived(load, revision, { agent, said }));
     if (load.unread !== undefined) terminal.err(describeUnread(load.unread), 'error');
     said = new Set(load.warnings);
   };
-  return (load, revision) => {
+  return (load, revision, agent = agentLabels(settings)) => {
     if (load.kind === 'broken') {
       terminal.err(describeBroken(load, revision), 'error');
       return;
     }
     if (settings.control !== undefined) {
-      if (revision !== reportedRevision) announceReceived(load, revision);
+      if (revision !== reportedRevision) announceReceived(load, revision, agent);
       reportedRevision = revision;
       return;
     }
@@ -82,9 +86,8 @@ function describeUnread(problems: readonly SourceProblem[]): string {
 function describeReceived(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
-  { settings, said }: { readonly settings: SidecarSettings; readonly said: ReadonlySet<string> },
+  { agent, said }: { readonly agent: Selectable; readonly said: ReadonlySet<string> },
 ): string {
-  const agent = agentLabels(settings);
   const own = new Set(policies.filter((policy) => selects(policy, agent, 'cluster')).map(policyLabel));
   const lines = warnings
     .filter((warning) => own.has(warning.slice(0, warning.indexOf(': '))) && !said.has(warning))

@@ -107,6 +107,8 @@ export type ToolRule = Pick<
 /** Everything that applies to one agent process, ready to enforce. Immutable. */
 export type PolicySet = {
   readonly revision: number;
+  /** For a sidecar: changes with every new plan, also if only the labels have changed and the revision has not. */
+  readonly generation?: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
   /** Default: none. */

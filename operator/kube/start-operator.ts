@@ -112,6 +112,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       telemetry,
       page,
       source: policies,
+      podLabels: watch,
       policiesRead: () => undefined,
       agentPods: () => watch.agentPods(),
       checks: () => [checkCluster([watch, policies])],

@@ -6,6 +6,7 @@
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 
 import { LEASE_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
+import type { AppliedLabels } from '../../wire/pod-labels.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { KEY_PREFIX, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
@@ -31,6 +32,8 @@ export type RegisteredSidecar = SidecarIdentity & {
   readonly problem: string;
   /** Absent if the sidecar is not in a pod, or is of an earlier version. */
   readonly traffic?: PodTraffic;
+  /** Absent until the sidecar has applied labels that it was sent. */
+  readonly appliedLabels?: AppliedLabels;
 };
 
 /** A sidecar as its replica has stored it. */

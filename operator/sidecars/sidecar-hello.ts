@@ -28,6 +28,8 @@ export type SidecarIdentity = {
   readonly podUid: string;
   /** The node of its pod; absent if unknown. */
   readonly node?: string;
+  /** Set if it is in a pod, and applies the labels that it is sent. */
+  readonly followsLabels?: true;
 };
 
 /** NAMESPACE/NAME. */
@@ -53,6 +55,7 @@ export function readHello(
     podUid,
     ...(CLEAN_ID.test(pricesDigest) && { pricesDigest }),
     ...(node !== undefined && { node }),
+    ...(podUid !== '' && hello.followsLabels && { followsLabels: true }),
   };
 }
 

@@ -1,4 +1,5 @@
-// All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
+// All sidecars that are connected to this replica. Sends them policies, labels, stops and owners, and routes
+// their reports.
 
 import type { ApprovalService } from '../../admin/approval-keeper.ts';
 import { compressPrices, type PriceUpdate } from '../../common/prices/price-update.ts';
@@ -13,6 +14,7 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { AppliedLabels } from '../../wire/pod-labels.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
@@ -23,6 +25,7 @@ import type { PublishedPolicies } from '../registry/registry-reader.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
+import { LabelPush, type LabelSource } from './label-push.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
@@ -58,6 +61,8 @@ export type HubOptions = {
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
+  /** Undefined outside a cluster. */
+  readonly podLabels: LabelSource | undefined;
   /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: SidecarReport): boolean;
   /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
@@ -100,6 +105,7 @@ export class SidecarHub implements SidecarStreamListener {
   readonly #options: HubOptions;
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
+  readonly #labels: LabelPush;
   /** By instance. */
   readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
@@ -116,6 +122,7 @@ export class SidecarHub implements SidecarStreamListener {
 
   constructor(options: HubOptions) {
     this.#options = options;
+    this.#labels = new LabelPush(options.podLabels);
   }
 
   /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
@@ -240,7 +247,12 @@ export class SidecarHub implements SidecarStreamListener {
     this.#options.register.setTraffic(instance, traffic);
   }
 
+  labelsApplied({ instance }: SidecarIdentity, labels: AppliedLabels): void {
+    this.#options.register.setLabels(instance, labels);
+  }
+
   drained(stream: SidecarStream): void {
+    this.#labels.send(stream);
     if (this.#behindOnStops.delete(stream)) this.#sendStops(stream);
     this.#sendPrices(stream);
     this.#sendOwners(stream);
@@ -248,6 +260,7 @@ export class SidecarHub implements SidecarStreamListener {
 
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
+    this.#labels.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
     const connected = this.#connected.get(sidecar?.instance ?? '');
@@ -343,6 +356,7 @@ export class SidecarHub implements SidecarStreamListener {
       }),
     );
     stream.send(this.#stops);
+    this.#labels.add(stream, sidecar);
     this.#pricesSent.set(stream, sidecar.pricesDigest ?? '');
     this.#sendPrices(stream);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);

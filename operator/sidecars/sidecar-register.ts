@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Clock, readClock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
+import type { AppliedLabels } from '../../wire/pod-labels.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import type { Store, StoreChange } from '../store/store.ts';
@@ -89,8 +90,9 @@ export class SidecarRegister {
     const { instance } = sidecar;
     const known = this.#registrations.get(instance);
     const { isSaved, part } = known ?? { isSaved: false, part: this.#added++ % PARTS };
-    const traffic = known?.sidecar.traffic;
-    const registered = { ...sidecar, problem: '', ...(traffic && { traffic }) };
+    const { traffic, appliedLabels } = known?.sidecar ?? {};
+    const reported = { ...(traffic && { traffic }), ...(appliedLabels && { appliedLabels }) };
+    const registered = { ...sidecar, problem: '', ...reported };
     this.#set({ sidecar: registered, part, leftMs: undefined, isSaved });
     if (isSaved) this.#options.registered(instance);
     // The sidecar may have received newer policies before it reconnected, and does not report those again.
@@ -178,6 +180,15 @@ export class SidecarRegister {
     )
       return;
     registration.sidecar = { ...registration.sidecar, traffic };
+    this.#change(registration.part);
+  }
+
+  /** Records the labels that the sidecar has applied, unless newer ones are known. */
+  setLabels(instance: string, appliedLabels: AppliedLabels): void {
+    const registration = this.#registrations.get(instance);
+    const knownAtMs = registration?.sidecar.appliedLabels?.changedAtMs ?? -1;
+    if (registration === undefined || appliedLabels.changedAtMs <= knownAtMs) return;
+    registration.sidecar = { ...registration.sidecar, appliedLabels };
     this.#change(registration.part);
   }
 

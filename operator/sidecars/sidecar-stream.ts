@@ -21,6 +21,7 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readList, readWhole } from '../../wire/field.ts';
+import { type AppliedLabels, readAppliedLabels } from '../../wire/pod-labels.ts';
 import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
 import { encodeOnce, type Received } from '../../wire/service-definition.ts';
@@ -70,6 +71,7 @@ export interface SidecarStreamListener {
   /** Receives a usage or activity report. A Problem that it throws ends the stream. */
   usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
+  labelsApplied(sidecar: SidecarIdentity, labels: AppliedLabels): void;
   /** The stream is no longer full. */
   drained(stream: SidecarStream): void;
   /** Called once. `problem` is set if the sidecar broke the protocol. */
@@ -204,6 +206,9 @@ export class SidecarStream implements Worker {
         return;
       case 'podTraffic':
         this.#listener.trafficSeen(sidecar, readTraffic(message.value));
+        return;
+      case 'labelsApplied':
+        this.#listener.labelsApplied(sidecar, readAppliedLabels(message.value));
         return;
       case undefined:
         // A newer sidecar may send messages that this version does not know.

@@ -26,6 +26,7 @@ export type PlannedPolicies = PolicySet & {
 
 /** The planned policies, with the answers that calls need from them. Built once for each activation. */
 export type ActivePolicies = PlannedPolicies & {
+  readonly generation: number;
   readonly priorities: Priorities;
   readonly toolPolicies: ToolPolicies;
   readonly approvals: readonly ApprovalRule[];
@@ -38,6 +39,7 @@ export type ActivePolicies = PlannedPolicies & {
 function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
   return {
     ...planned,
+    generation: planned.generation ?? 0,
     priorities: planned.priorities ?? NORMAL,
     toolPolicies: new ToolPolicies(planned),
     approvals: approvalRulesOf(planned.tools),

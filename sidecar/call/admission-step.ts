@@ -86,11 +86,11 @@ export type PendingCall = {
   onSettled: ((call: SettledCall) => void) | undefined;
 };
 
-/** What the governor has allowed, and for which request under which revision of the policies. */
+/** What the governor has allowed, and for which request under which generation of the policies. */
 type CallReservation = {
   readonly decision: Extract<FinalDecision, { kind: 'allow' }>;
   readonly request: DecideRequest;
-  readonly revision: number;
+  readonly generation: number;
 };
 
 /** The parts of a request that steps may read or change, as far as its front end has them. */

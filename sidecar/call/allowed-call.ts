@@ -61,7 +61,7 @@ export class AllowedCall {
     this.decided = {
       id: this.id,
       call: this.call,
-      revision: own.revision,
+      revision: governor.active.policies.revision,
       denial: undefined,
       charged: { chain, cost },
       shadow: pending.shadow ?? limitShadowOf(pending),

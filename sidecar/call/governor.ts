@@ -163,7 +163,8 @@ export class Governor {
 
   /** Activates the policies in one step, for held calls too. */
   apply(planned: PlannedPolicies): void {
-    this.#activate(this.#delegatedPolicies.apply(planned));
+    const generation = this.active.policies.generation + 1;
+    this.#activate(this.#delegatedPolicies.apply({ ...planned, generation }));
   }
 
   /** Activates the limits of these payers. Call it before a call that is made for them is read. */

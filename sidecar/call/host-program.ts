@@ -4,6 +4,7 @@ import type { Approval, Question } from '../../core/approvals/approval.ts';
 import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { PolicyName, Reason } from '../../core/denial/denial.ts';
+import type { Selectable } from '../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import type { Warning } from '../../core/view/standing.ts';
@@ -53,8 +54,13 @@ export type LimitedCall = {
 };
 
 export type SidecarEvent =
-  /** After every change of policies, including a rejected one. */
-  | { readonly kind: 'policies-changed'; readonly load: PolicyLoad; readonly revision: number }
+  /** After every change of policies, including a rejected one. `agent` has the labels that selectors tested. */
+  | {
+      readonly kind: 'policies-changed';
+      readonly load: PolicyLoad;
+      readonly revision: number;
+      readonly agent: Selectable;
+    }
   /** A bucket has reached a band of `warnAt`. Once per band. */
   | { readonly kind: 'limit-warning'; readonly warning: Warning }
   /** A call was not allowed at once, or a Shadow policy would have limited it. */

@@ -13,6 +13,8 @@ import type { Waited } from './waited.ts';
 /** Times are whole monotonic milliseconds. */
 export class WaitingCall {
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
+  /** The ids of all rules under which the call has sent a reserve request. */
+  readonly sharedRules = new Set<string>();
   #grants: SharedGrant[] = [];
   /** The rules that `grants` cover. */
   #granted: readonly LimitRule[] = [];
@@ -61,8 +63,9 @@ export class WaitingCall {
     this.#request = lowerOutput(this.#request, tokens);
   }
 
-  /** A reserve request was sent to the owners. */
-  sentToOwners(nowMs: number): void {
+  /** A reserve request was sent to the owners of these rules. */
+  sentToOwners(rules: readonly LimitRule[], nowMs: number): void {
+    for (const { id } of rules) this.sharedRules.add(id);
     this.#sentAtMs = nowMs;
   }
 

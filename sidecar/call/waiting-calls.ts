@@ -20,6 +20,8 @@ import { WaitingCall } from './waiting-call.ts';
 
 /** A call that waits for its decision. */
 export type Hold = {
+  /** The ids of the rules whose owners the call waits for, or has reserved at. */
+  readonly sharedRules: ReadonlySet<string>;
   /** Cancels the wait unless it has ended, and returns how long it was. */
   giveUp(): Waited;
 };
@@ -62,7 +64,7 @@ export class WaitingCalls {
   add(request: DecideRequest, decision: WaitDecision, decided: WaitingCall['decided'], nowMs: number): Hold {
     const waiting = new WaitingCall(request, decided, nowMs);
     this.#wait(waiting, decision, nowMs);
-    return { giveUp: () => waiting.giveUp(this.#clock.nowMs()) };
+    return { sharedRules: waiting.sharedRules, giveUp: () => waiting.giveUp(this.#clock.nowMs()) };
   }
 
   /** Decides the held calls that fit now or have reached their deadline, and sets the timer for the rest. */
@@ -128,7 +130,7 @@ export class WaitingCalls {
       const { rules: active } = decision.chain.whole ?? decision.chain;
       const rules = waiting.takeGivenBack(nowMs).filter((rule) => active.some(({ id }) => id === rule.id));
       if (rules.length > 0) {
-        waiting.sentToOwners(nowMs);
+        waiting.sentToOwners(rules, nowMs);
         this.#reserveAtOwners(waiting, rules, decision);
         return;
       }
@@ -141,7 +143,7 @@ export class WaitingCalls {
 
   #wait(waiting: WaitingCall, decision: WaitDecision, nowMs: number): void {
     if (decision.kind === 'needs-owner') {
-      waiting.sentToOwners(nowMs);
+      waiting.sentToOwners(decision.rules, nowMs);
       this.#reserveAtOwners(waiting, decision.rules);
       return;
     }
@@ -164,7 +166,7 @@ export class WaitingCalls {
     const releaseLocal = (): void => {
       if (local !== undefined) this.#decider.settle(local.reservation, UNSENT, this.#deciderClock.nowMs());
     };
-    const { revision } = this.#decider.policySet ?? {};
+    const { generation } = this.#decider.policySet ?? {};
     const cancel = this.#owners.reserve(waiting.request, rules, (answer) => {
       const nowMs = this.#deciderClock.nowMs();
       waiting.answered(answer, rules, nowMs);
@@ -174,7 +176,7 @@ export class WaitingCalls {
       } else {
         this.#decider.noteShared(waiting.request.call, answer.remaining, nowMs);
         // Rules without an owner, and new rules, join the local chain. So the call must be decided again.
-        const isSameChain = answer.alone.length === 0 && revision === this.#decider.policySet?.revision;
+        const isSameChain = answer.alone.length === 0 && generation === this.#decider.policySet?.generation;
         if (!isSameChain) releaseLocal();
         const decision =
           local !== undefined && isSameChain

@@ -25,6 +25,7 @@ import type { SidecarSettings } from '../settings/settings.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
+import { ControlLabels } from './control-labels.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
 import { ControlPrices } from './control-prices.ts';
 import { ControlStops } from './control-stops.ts';
@@ -74,6 +75,8 @@ export class ControlPlane {
   readonly sent: SentSettings;
   /** New list prices from the control plane. Subscribe before `start`. */
   readonly prices: ControlPrices;
+  /** The labels of the pod. When they change, the listener of `start` gets the active policies again. */
+  readonly labels: ControlLabels;
   readonly #options: ControlPlaneOptions;
   readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
@@ -102,6 +105,7 @@ export class ControlPlane {
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
     this.prices = new ControlPrices(folder, options.log);
+    this.labels = new ControlLabels({ ...options, folder, changed: async () => this.#policies?.reapply() });
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
@@ -145,6 +149,7 @@ export class ControlPlane {
     const [lock, saved] = await Promise.all([
       lockInstance(`${tenant}/${pod}`, podState ?? state),
       this.#saved?.read(),
+      this.labels.resume(),
     ]);
     this.#lock = lock;
     // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
@@ -201,6 +206,7 @@ export class ControlPlane {
       this.#stops.close(),
       this.sent.close(),
       this.prices.close(),
+      this.labels.saved(),
     ]);
     this.#lock?.close();
   }
@@ -277,6 +283,7 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         stops: (list) => this.#stops.take(list),
+        labels: (received) => this.labels.take(received),
         prices: (compressed) => this.prices.take(compressed),
         reply: (reply) => this.#owners.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
@@ -310,6 +317,7 @@ export class ControlPlane {
       revision,
       place,
       pricesDigest: this.prices.digest,
+      followsLabels: true,
     };
   }
 

@@ -19,10 +19,10 @@ export class ControlPolicies {
   readonly #queue = new StepQueue();
   #newestRevision = 0;
   #applied: AppliedPolicies = { revision: 0, problem: '' };
-  #active: readonly string[] = [];
+  #active: { readonly load: PolicyLoad & { readonly kind: 'loaded' }; readonly revision: number } | undefined;
   #isPartial = false;
 
-  /** `changed` is called once for each newer revision, unless a still newer one arrives while it waits. */
+  /** `changed` is called once for each newer revision, unless a newer one overtakes it, and for `reapply`. */
   constructor(changed: PolicyListener) {
     this.#changed = changed;
   }
@@ -39,7 +39,9 @@ export class ControlPolicies {
 
   /** The documents to save for a later start: those received, then the last good versions that stand in for some. */
   toKept({ documents }: PolicyRevision): readonly string[] {
-    return this.#isPartial ? [...new Set([...documents, ...this.#active])] : documents;
+    return this.#isPartial
+      ? [...new Set([...documents, ...(this.#active?.load.documents ?? [])])]
+      : documents;
   }
 
   /**
@@ -62,6 +64,11 @@ export class ControlPolicies {
     return this.#applied;
   }
 
+  /** Applies the active revision again, after any that is being applied. Does nothing before the first. */
+  reapply(): Promise<void> {
+    return this.#queue.run(this.#reapply());
+  }
+
   /** Drops the revisions that are not active yet. */
   close(): void {
     this.#queue.close();
@@ -74,11 +81,15 @@ export class ControlPolicies {
     if (load.kind === 'loaded') activated?.();
   }
 
+  *#reapply(): Steps {
+    if (this.#active !== undefined) yield* this.#changed(this.#active.load, this.#active.revision);
+  }
+
   *#apply(load: PolicyLoad, revision: number): Steps {
     yield* this.#changed(load, revision);
     if (load.kind === 'loaded') {
       this.#isPartial = load.unread !== undefined;
-      this.#active = load.documents;
+      this.#active = { load, revision };
     }
     this.#applied = {
       revision,

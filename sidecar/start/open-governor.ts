@@ -1,8 +1,10 @@
 // Sets up the part of a sidecar that decides: the governor, the admission steps and the policy watch.
 
+import { policyLabel } from '../../core/denial/denial.ts';
 import { planPayerPolicies } from '../../core/policy/delegated-rules.ts';
 import { planStops, selects } from '../../core/policy/plan.ts';
 import { planInSteps } from '../../core/policy/plan-in-steps.ts';
+import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
 import { planAnomaly } from '../../core/runaways/anomaly-plan.ts';
@@ -97,25 +99,29 @@ export async function watchPolicies(
   },
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, saved } = targets;
-  const agent = agentLabels(settings);
   const reach = control === undefined ? 'process' : 'cluster';
-  /** Calls are decided under the old policies until the last step. A change of files is the next revision. */
+  /**
+   * Calls are decided under the old policies until the last step. A change of files is the next revision. After a
+   * change of labels, the active revision comes again.
+   */
   function* take(load: PolicyLoad, published?: number): Steps {
+    const agent = control?.labels.current ?? agentLabels(settings);
     const before = governor.active.policies;
     const revision = published ?? before.revision + 1;
     if (load.kind === 'loaded') {
+      const selected = load.policies.filter((policy) => selects(policy, agent, reach));
       const payerPolicies = control && planPayerPolicies(load.policies, agent, revision);
       const stops = planStops(load.policies, agent, revision, reach);
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
       saved.prepare(planned.rules, before.revision === 0);
-      const isUnselected = !load.policies.some((policy) => selects(policy, agent, reach));
-      governor.apply({ ...planned, stops, anomaly, payerPolicies, isUnselected });
+      governor.apply({ ...planned, stops, anomaly, payerPolicies, isUnselected: selected.length === 0 });
       targets.edits.take(load, revision);
       logPriorities(log, before.priorities, governor.active.policies.priorities);
+      if (revision === before.revision) return logSelection(log, selected);
     }
     if (load.kind === 'broken' || load.unread !== undefined) metrics.policyLoadFailures.at({}).add(1);
-    onEvent({ kind: 'policies-changed', load, revision: governor.active.policies.revision });
+    onEvent({ kind: 'policies-changed', load, agent, revision: governor.active.policies.revision });
   }
   if (control !== undefined) {
     await control.start(governor, take);
@@ -129,6 +135,10 @@ export async function watchPolicies(
   source.watch((load) => void changes.run(take(load)));
   lifecycle.onStop('policy changes', () => changes.close(), 0);
   lifecycle.onStop('policy source', () => source.close(), 0);
+}
+
+function logSelection(log: Log, selected: readonly Policy[]): void {
+  log.info('labels changed: these policies apply now', { policy: selected.map(policyLabel).join(' ') });
 }
 
 function logPriorities(log: Log, before: Priorities, { namespace, cluster }: Priorities): void {

@@ -63,7 +63,7 @@ class ModelChoice {
   #offers: readonly ModelOffer[] = [];
   /** Undefined while the call has its original model. */
   #taken: ModelOffer | undefined;
-  /** The revision and the wait at which the choice was last checked. */
+  /** The generation of the policies and the wait at which the choice was last checked. */
   #checkedAt: string;
 
   constructor(governor: Governor, call: PendingCall, model: EditableModelCall) {
@@ -75,7 +75,7 @@ class ModelChoice {
   }
 
   get #moment(): string {
-    return `${this.#governor.active.policies.revision} ${this.call.waited.heldMs}`;
+    return `${this.#governor.active.policies.generation} ${this.call.waited.heldMs}`;
   }
 
   start(): Objection | undefined {

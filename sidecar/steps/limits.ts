@@ -59,7 +59,7 @@ class Reserving implements StepRun {
   readonly #governor: Governor;
   readonly #admission: OpenAdmission;
   readonly #next: NextRequest;
-  #held: { readonly call: PendingCall; readonly hold: Hold } | undefined;
+  #held: { readonly call: PendingCall; readonly hold: Hold; readonly generation: number } | undefined;
   /** The denial that has ended a hold, until the next pass takes it. */
   #denied: Objection | undefined;
 
@@ -70,11 +70,12 @@ class Reserving implements StepRun {
   }
 
   judge(): Objection | undefined {
-    const { revision } = this.#governor.active.policies;
+    const { generation } = this.#governor.active.policies;
     const { calls } = this.#admission;
     // The governor judges a held call by new limits, but not one that it has allowed.
     for (const { reservations } of calls)
-      if ((reservations[0]?.revision ?? revision) !== revision) return { kind: 'changed' };
+      if ((reservations[0]?.generation ?? generation) !== generation) return { kind: 'changed' };
+    if (this.#waitsForRemovedLimit()) return { kind: 'changed' };
     for (const call of calls) this.#reserveAll(call);
     const denied = this.#denied;
     this.#denied = undefined;
@@ -97,6 +98,13 @@ class Reserving implements StepRun {
     }
   }
 
+  /** An owner does not know labels. It keeps holding a call under a limit that no longer selects this sidecar. */
+  #waitsForRemovedLimit(): boolean {
+    const { generation, rules } = this.#governor.active.policies;
+    if (this.#held === undefined || this.#held.generation === generation) return false;
+    return [...this.#held.hold.sharedRules].some((id) => !rules.some((rule) => rule.id === id));
+  }
+
   #reserveAll(call: PendingCall): void {
     while (this.#held === undefined && this.#denied === undefined) {
       const next = this.#next(call);
@@ -109,7 +117,7 @@ class Reserving implements StepRun {
         this.#admission.wake();
       });
       if ('kind' in decision) this.#take(call, request, decision);
-      else this.#held = { call, hold: decision };
+      else this.#held = { call, hold: decision, generation: this.#governor.active.policies.generation };
     }
   }
 
@@ -126,7 +134,7 @@ class Reserving implements StepRun {
 
   #take(call: PendingCall, request: DecideRequest, decision: FinalDecision): void {
     if (decision.kind === 'allow') {
-      call.reservations.push({ decision, request, revision: this.#governor.active.policies.revision });
+      call.reservations.push({ decision, request, generation: this.#governor.active.policies.generation });
       return;
     }
     const isOfPayer = call.reservations.length > 0;

@@ -108,7 +108,7 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   // What it remembers of a server's resources would be of no use once there are CRDs, and litter for others.
   const access = ['--kubeconfig', kubeconfig, '--cache-dir', '/dev/null'];
   const kubectl = (...given: readonly string[]): string =>
-    execFileSync(join(programs, 'kubectl'), [...access, ...given], { encoding: 'utf8' });
+    execFileSync(join(programs, 'kubectl'), [...access, ...given], { encoding: 'utf8', maxBuffer: 2 ** 26 });
   const replaceAuthority = (): Promise<void> => issueAgain({ caFile, certFile, keyFile }).then(restart);
   return { url, caFile, token, kubeconfig, call, kubectl, restart, replaceAuthority, stop };
 }

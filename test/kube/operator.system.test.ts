@@ -14,10 +14,12 @@ import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createTlsChannel } from '../../runtime/grpc-tls.ts';
+import { digestOfLabels } from '../../wire/pod-labels.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { injectionSettings } from '../operator/inject/settings.ts';
 import { ControlClient } from '../operator/sidecars/control-client.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
+import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
 import { type ApiRequest, type ApiServer, startApiServer } from './api-server.ts';
@@ -185,7 +187,7 @@ describe('an operator', () => {
     return String(mapOf(answer.status).token);
   }
 
-  async function connect(token: string, name: string): Promise<ControlClient> {
+  async function connect(token: string, name: string, hello = {}): Promise<ControlClient> {
     const path = '/api/v1/namespaces/agents/configmaps/flyball-ca';
     const { data } = await ask({ method: 'GET', path });
     const ca = Buffer.from(String(mapOf(data)['ca.crt']));
@@ -194,7 +196,7 @@ describe('an operator', () => {
     const channel = createTlsChannel(LOOPBACK, { ca, own: undefined });
     const client = new ControlClient(operator.address, { metadata, channel });
     clients.push(client);
-    client.hello({ instance: `run-of-${name}`, namespace: 'agents', name });
+    client.hello({ instance: `run-of-${name}`, namespace: 'agents', name, ...hello });
     return client;
   }
 
@@ -219,6 +221,113 @@ describe('an operator', () => {
     await sidecar.ended;
     await enforced('NoPods');
     expect((await (await connect(unused, 'a')).ended).code).toBe(status.UNAUTHENTICATED);
+  });
+
+  const label = (path: string, labels: object) =>
+    ask({
+      method: 'PATCH',
+      path,
+      body: { metadata: { labels } },
+      contentType: 'application/merge-patch+json',
+    });
+
+  /** Creates a policy that ends with the test. Returns a function that waits for a reason of its `Enforced`. */
+  async function create(kind: string, name: string, spec: object) {
+    const path =
+      kind === 'RateLimitPolicy' ? POLICIES : '/apis/flyball.dev/v1alpha1/clusterratelimitpolicies';
+    await ask({ method: 'POST', path, body: { ...policyOf(1), kind, metadata: { name }, spec } });
+    const own = `${path}/${name}`;
+    onTestFinished(async () => void (await ask({ method: 'DELETE', path: own })));
+    const read = async () => conditionOf(mapOf((await ask({ method: 'GET', path: own })).status), 'Enforced');
+    return (reason: string) => until(read, (condition) => condition.reason === reason);
+  }
+
+  const createQuarantine = () =>
+    create('RateLimitPolicy', 'quarantine', {
+      selector: { matchLabels: { quarantine: 'true' } },
+      stops: [{ allCalls: true }],
+    });
+
+  /** A running pod that ends with the test, and its token. */
+  async function runForTest(name: string): Promise<string> {
+    const pod = await run(name);
+    onTestFinished(
+      async () => void (await ask({ method: 'DELETE', path: `${PODS}/${name}?gracePeriodSeconds=0` })),
+    );
+    return tokenOf(pod, AUDIENCE);
+  }
+
+  /** The open watches of pods and namespaces, as the API server counts them. */
+  const watches = (): readonly string[] =>
+    server
+      .kubectl('get', '--raw', '/metrics')
+      .split('\n')
+      .filter((line) => /^apiserver_longrunning_requests.*resource="(pods|namespaces)".*WATCH/.test(line));
+
+  it('has a sidecar obey the labels that its pod and namespace get later, not its own, with no new watch', async () => {
+    const before = watches();
+    const quarantine = await createQuarantine();
+    const free = await create('ClusterRateLimitPolicy', 'free', {
+      namespaceSelector: { matchLabels: { tier: 'free' } },
+      limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 0, window: '1h' }] }],
+    });
+    folder.write('pod-token', await runForTest('late'));
+    const { data } = await ask({ method: 'GET', path: '/api/v1/namespaces/agents/configmaps/flyball-ca' });
+    folder.write('ca', String(mapOf(data)['ca.crt']));
+    const sidecar = await startControlled([], {
+      workload: { tenant: 'agents', pod: 'late' },
+      settings: {
+        namespace: 'agents',
+        labels: new Map([['quarantine', 'true']]),
+        control: { addresses: [operator.address], isEncrypted: true },
+        controlCa: folder.pathOf('ca'),
+        controlToken: folder.pathOf('pod-token'),
+      },
+    });
+    const reason = async () => (await call(sidecar)).headers.get('flyball-reason');
+    await until(reason, (given) => given === null);
+    await label(`${PODS}/late`, { quarantine: 'true' });
+    await quarantine('Enforced');
+    expect(await reason()).toBe('STOPPED');
+    await label(`${PODS}/late`, { quarantine: null });
+    await until(reason, (given) => given === null);
+    await label('/api/v1/namespaces/agents', { tier: 'free' });
+    await free('Enforced');
+    expect((await call(sidecar)).status).toBe(403);
+    await label('/api/v1/namespaces/agents', { tier: 'paid' });
+    await until(reason, (given) => given === null);
+    expect([before.length, watches()]).toEqual([2, before]);
+  });
+
+  it('says that a policy is enforced only once the sidecar has applied the label that selects it', async () => {
+    const quarantine = await createQuarantine();
+    await quarantine('NoPods');
+    const sidecar = await connect(await runForTest('slow'), 'slow', { followsLabels: true });
+    const { revision } = await sidecar.hear('policies');
+    sidecar.say({ case: 'policiesApplied', value: { revision } });
+    await enforced('Enforced');
+    await label(`${PODS}/slow`, { quarantine: 'true' });
+    await quarantine('WaitingForSidecars');
+    const sent = await sidecar.hear('labels', ({ pod }) => pod?.labels.quarantine === 'true');
+    const digest = digestOfLabels({
+      labels: sent.pod?.labels ?? {},
+      namespaceLabels: sent.namespace?.labels ?? {},
+    });
+    sidecar.say({ case: 'labelsApplied', value: { digest, changedAtMs: 1n } });
+    await quarantine('Enforced');
+    sidecar.say({ case: 'labelsApplied', value: { digest: 'x'.repeat(1_000), changedAtMs: 2n } });
+    expect((await sidecar.ended).code).toBe(status.INVALID_ARGUMENT);
+  });
+
+  it('names a sidecar that is too old to follow a label, and the fix', async () => {
+    const quarantine = await createQuarantine();
+    const sidecar = await connect(await runForTest('old'), 'old');
+    await label(`${PODS}/old`, { quarantine: 'true' });
+    expect(await quarantine('SidecarsOutdated')).toMatchObject({
+      status: 'False',
+      message: expect.stringMatching(/agents\/old\. Run kubectl flyball upgrade/),
+    });
+    expect(sidecar.heard.map((message) => message.case)).not.toContain('labels');
   });
 
   it('takes a pod that was deleted by force for dead only once its node is Ready or gone', async () => {

@@ -4,6 +4,7 @@ import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-access.ts';
+import type { LabelSource } from '../../operator/sidecars/label-push.ts';
 import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
 import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
 import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
@@ -28,6 +29,7 @@ export type StartOptions = {
   readonly store?: Store;
   /** Who may connect, instead of what `settings` say. */
   readonly access?: SidecarAccess;
+  readonly podLabels?: LabelSource;
   readonly settings?: Partial<ReplicaSettings & AccessSettings>;
 };
 
@@ -52,7 +54,7 @@ export class ControlWorld {
   /** Starts one more replica whose directory has these policies (YAML documents), or whose policies come from elsewhere. */
   async start(
     policies: string | PolicySource,
-    { store, access, settings }: StartOptions = {},
+    { store, access, podLabels, settings }: StartOptions = {},
   ): Promise<WorldReplica> {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
@@ -61,6 +63,7 @@ export class ControlWorld {
       access: access ?? (await FileAccess.open(all, SILENT)),
       store: store ?? createMemoryStore(createClock(), this.keys),
       source: typeof policies === 'string' ? directory : policies,
+      podLabels,
       log: SILENT,
       policiesRead: () => undefined,
     });

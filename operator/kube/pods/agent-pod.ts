@@ -1,7 +1,8 @@
 // The fields of a pod that decide whether policies are enforced in it.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import type { Selectable } from '../../../core/policy/plan.ts';
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
@@ -15,6 +16,8 @@ export type AgentPod = {
   readonly labels: LabelSet;
   /** True if the pod has a sidecar. */
   readonly isInjected: boolean;
+  /** The labels with which its sidecar starts. Set only for a pod with a sidecar. */
+  readonly injectedLabels?: Selectable;
   /** Set only for a pod without a sidecar. */
   readonly role?: PodRole;
   /** Set only for a pod that has a sidecar, or shows that it needs one. */
@@ -31,9 +34,10 @@ export type AgentPod = {
 export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
   const { namespace, name, uid, labels, annotations, deletionTimestamp } = mapOf(metadata);
   const { phase, initContainerStatuses } = mapOf(status);
-  const isInjected = listOf(mapOf(spec).initContainers).some(
-    (container) => mapOf(container).name === SIDECAR,
-  );
+  const container = listOf(mapOf(spec).initContainers)
+    .map(mapOf)
+    .find((each) => each.name === SIDECAR);
+  const isInjected = container !== undefined;
   const sidecar = listOf(initContainerStatuses)
     .map(mapOf)
     .find((each) => each.name === SIDECAR);
@@ -48,11 +52,26 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     uid: String(uid),
     labels: mapOf(labels) as LabelSet, // The API server takes only strings.
     isInjected,
-    ...(!isInjected && { role: readPodRole({ metadata, spec }) }),
+    ...(isInjected
+      ? { injectedLabels: readInjectedLabels(container, String(namespace)) }
+      : { role: readPodRole({ metadata, spec }) }),
     isRunning: hasStarted && deletionTimestamp === undefined,
     hasEnded,
     workload: readWorkload({ metadata, spec }),
     ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,
+  };
+}
+
+/** Reads the variables that injection has given to the sidecar's container. */
+function readInjectedLabels({ env }: Resource, namespace: string): Selectable {
+  const read = (variable: string): LabelSet => {
+    const { value = '' } = mapOf(listOf(env).findLast((each) => mapOf(each).name === variable));
+    const pairs = String(value).matchAll(/([^,=]+)=([^,]*)/g);
+    return Object.fromEntries(Array.from(pairs, ([, key, text]) => [key, text]));
+  };
+  return {
+    labels: read('FLYBALL_LABELS'),
+    namespaceLabels: { ...read('FLYBALL_NAMESPACE_LABELS'), [NAMESPACE_NAME_LABEL]: namespace },
   };
 }
 

@@ -3,8 +3,11 @@
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import type { Log } from '../../../runtime/log.ts';
+import type { PodLabels } from '../../../wire/pod-labels.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { RecordedPod } from '../../page/agent-records.ts';
+import type { LabelSource } from '../../sidecars/label-push.ts';
+import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
@@ -12,21 +15,31 @@ import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
 const UNREAD =
-  'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: restart it if a policy selects namespaces by label';
+  'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: the sidecar gets them once it is connected';
 
 /** Watches from construction until `close`. */
-export class ClusterWatch {
+export class ClusterWatch implements LabelSource {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
   readonly #readings = new Map<string, Promise<LabelSet>>();
+  readonly #listeners: (() => void)[] = [];
   readonly #pods: ResourceWatcher<AgentPod>;
   readonly #namespaces: ResourceWatcher<LabelSet>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
     this.#client = client;
     this.#log = log;
-    this.#pods = new ResourceWatcher({ client, log, path: '/api/v1/pods', toItem: readAgentPod });
-    this.#namespaces = new ResourceWatcher({ client, log, path: '/api/v1/namespaces', toItem: readLabels });
+    const changed = (): void => {
+      for (const listener of this.#listeners) listener();
+    };
+    this.#pods = new ResourceWatcher({ client, log, changed, path: '/api/v1/pods', toItem: readAgentPod });
+    this.#namespaces = new ResourceWatcher({
+      client,
+      log,
+      changed,
+      path: '/api/v1/namespaces',
+      toItem: readLabels,
+    });
   }
 
   /** True once pods and namespaces have both been listed. */
@@ -71,6 +84,21 @@ export class ClusterWatch {
     return this.#namespaces.items;
   }
 
+  labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined {
+    const pod = this.pods.get(nameOf(sidecar));
+    const namespace = this.namespaceLabels.get(sidecar.namespace);
+    // Another pod may have had the name before, or have it now.
+    if (pod?.uid !== sidecar.podUid || namespace === undefined) return undefined;
+    return {
+      pod: { labels: pod.labels, version: toOrdinal(this.#pods.version) },
+      namespace: { labels: namespace, version: toOrdinal(this.#namespaces.version) },
+    };
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
   /**
    * The labels of a namespace for the pod webhook, within ADMISSION_WAIT_MS. Never rejects. The watch may lag behind,
    * so the API server is asked too. If that fails, the inject label counts as enabled. This is safe: in unlabelled
@@ -102,6 +130,11 @@ export class ClusterWatch {
     this.#pods.stop();
     this.#namespaces.stop();
   }
+}
+
+/** The resource versions of pods and namespaces are ascending integers. Anything else counts as 0. */
+function toOrdinal(version: string): bigint {
+  return /^\d{1,19}$/.test(version) ? BigInt(version) : 0n;
 }
 
 function readLabels({ metadata }: Resource): LabelSet {

@@ -11,6 +11,7 @@ import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
+import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
 
 /** A pod that runs. */
 export type RunningPod = AgentPod & {
@@ -18,6 +19,8 @@ export type RunningPod = AgentPod & {
   readonly enforced: number;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
+  /** Set if its sidecar may select policies by other labels than the pod has. */
+  readonly labelLag?: LabelLag | undefined;
 };
 
 /** What is known of the cluster. */
@@ -65,7 +68,11 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
   const selection = parsed.kind === 'valid' ? selectPods(parsed.policy, view) : NO_PODS;
   const { pods } = selection;
   const injected = pods.filter(({ isInjected }) => isInjected);
-  const late = injected.filter(({ enforced }) => enforced < (revision ?? Number.POSITIVE_INFINITY));
+  const late = injected.filter(
+    (pod) =>
+      pod.enforced < (revision ?? Number.POSITIVE_INFINITY) ||
+      (parsed.kind === 'valid' && lacksLabels(parsed.policy, pod)),
+  );
   const verdicts = {
     Accepted: toAccepted(resource),
     Published: toPublished(resource, revision),
@@ -126,6 +133,11 @@ function toEnforced(
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
   if (revision === undefined)
     return { status: 'Unknown', reason: 'NotPublished', message: 'it is not published yet' };
+  const misselected = findMisselected(parsed.policy, view);
+  if (misselected.length > 0) {
+    const message = `labels have changed, and these sidecars are too old to follow: ${namesOf(misselected)}. ${UPGRADE}`;
+    return { status: 'False', reason: 'SidecarsOutdated', message };
+  }
   if (pods.length === 0)
     return { status: 'Unknown', reason: 'NoPods', message: `it selects no running pod${toRemarks(rest)}` };
   const bare = pods.filter(({ isInjected }) => !isInjected);
@@ -156,6 +168,8 @@ function toEnforced(
       }
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
+
+const UPGRADE = 'Run kubectl flyball upgrade -n NAMESPACE';
 
 const INJECT =
   'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';

@@ -11,6 +11,7 @@ import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
+import { SidecarLabels } from './sidecar-labels.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
 const CLOSE_GRACE_MS = 5_000;
@@ -38,6 +39,7 @@ export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
   readonly #ownerless = new OwnerlessShards();
+  readonly #labels = new SidecarLabels();
   readonly #stop: () => void;
   #register: Reading | undefined;
   #last: { readonly version: string; readonly view: ClusterView } | undefined;
@@ -80,6 +82,7 @@ export class ClusterViewer {
     const enforced = new Map<string, number>();
     const sidecars = toSidecars(register);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
+    const lags = this.#labels.findLags(sidecars, watch.pods.values(), watch.namespaceLabels);
     // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
     // A sidecar with a problem has received its revision, but does not enforce all of it.
     for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
@@ -91,6 +94,7 @@ export class ClusterViewer {
           ...pod,
           enforced: enforced.get(name) ?? 0,
           past: traffic.get(pod.uid)?.past,
+          labelLag: lags.get(pod.uid),
         }),
       );
     return {

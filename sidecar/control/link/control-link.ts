@@ -3,11 +3,17 @@
 
 import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
-import type { Owners, UsageStored, Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import type {
+  Labels,
+  Owners,
+  UsageStored,
+  Welcome,
+} from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log, LogFields } from '../../../runtime/log.ts';
 import type { Problem } from '../../../runtime/problem.ts';
+import { type AppliedLabels, toAppliedMessage } from '../../../wire/pod-labels.ts';
 import { type PolicyRevision, readPolicies } from '../../../wire/policies-message.ts';
 import { readReply } from '../../../wire/reply-message.ts';
 import type { AppliedPolicies } from '../control-policies.ts';
@@ -23,6 +29,8 @@ export type ControlListener = {
   stops(list: string): void;
   reply(reply: OwnerReply): void;
   taskReply(reply: TaskStoreReply): void;
+  /** Rejecting ends the stream. */
+  labels?(received: Labels): Promise<AppliedLabels>;
   prices?(compressed: Uint8Array): void;
   approvalReply?(reply: ApprovalReply): void;
   usageStored?(stored: UsageStored): void;
@@ -155,6 +163,12 @@ export class ControlLink {
             stream.send({
               message: { case: 'policiesApplied', value: { revision: BigInt(revision), problem } },
             }),
+          (error: unknown) => stream.fail(error),
+        );
+        return;
+      case 'labels':
+        listener.labels?.(message.value).then(
+          (applied) => stream.send({ message: { case: 'labelsApplied', value: toAppliedMessage(applied) } }),
           (error: unknown) => stream.fail(error),
         );
         return;

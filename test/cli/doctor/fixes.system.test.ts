@@ -19,6 +19,9 @@ const RUN_BY: Readonly<Record<string, string>> = {
   'calls-past-sidecar': 'e2e/bypass.test.ts',
 };
 
+/** Checks that take their fix from another check, whose test runs it. */
+const SHARED_WITH: Readonly<Record<string, string>> = { 'labels-not-followed': 'sidecar-outdated' };
+
 /** Checks whose fix is a sentence, because no command does it from where the doctor runs. */
 const NO_COMMAND = [
   'clock-off',
@@ -40,7 +43,7 @@ describe('the fixes of the doctor', () => {
       read(file).includes(check) ? [check] : [],
     );
     const known = [...run, ...elsewhere, ...NO_COMMAND];
-    const notRun = NAMES.filter((name) => !known.includes(name));
+    const notRun = NAMES.filter((name) => !known.includes(SHARED_WITH[name] ?? name));
     expect(notRun, 'no test runs their fix: use Doctor.fix of e2e/doctor.ts, or add a row to RUN_BY').toEqual(
       [],
     );

@@ -157,12 +157,14 @@ export function replicaOf({
   distrust,
   missing = [],
   traffic,
+  followsLabels = true,
 }: {
   readonly store: ControlView['store'];
   readonly endsMs?: number;
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
   readonly traffic?: PodTraffic;
+  readonly followsLabels?: boolean;
 }): ClusterSnapshot['replicas'][number] {
   // Of its view only this is read.
   return {
@@ -172,7 +174,7 @@ export function replicaOf({
       missing,
       replica: 'flyball-operator',
       replicas: [{ name: 'flyball-operator' }],
-      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic }],
+      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic, followsLabels }],
     } as unknown as ControlView,
     certificate: { endsMs, distrust },
   };

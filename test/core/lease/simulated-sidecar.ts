@@ -149,7 +149,7 @@ export class SimulatedSidecar {
   #ask(call: OpenCall, rules: readonly LimitRule[]): void {
     call.hasAsked = true;
     const { waiting } = call;
-    waiting.sentToOwners(this.#nowMs);
+    waiting.sentToOwners(rules, this.#nowMs);
     const asked: ReservingCall = new ReservingCall({
       clock: { nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
       request: waiting.request,

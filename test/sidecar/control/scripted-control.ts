@@ -14,10 +14,12 @@ import {
   ConnectResponseSchema,
   ControlService,
   type Hello,
+  type LabelsApplied,
   type OwnersSchema,
   type PoliciesApplied,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { listen } from '../../../runtime/listen.ts';
+import type { PodLabels } from '../../../wire/pod-labels.ts';
 import { toPoliciesMessage } from '../../../wire/policies-message.ts';
 import { toReplyMessage } from '../../../wire/reply-message.ts';
 import { readReport } from '../../../wire/report-message.ts';
@@ -39,6 +41,7 @@ export class ScriptedControl {
   readonly hellos: Hello[] = [];
   /** What was acknowledged, oldest first. */
   readonly applied: PoliciesApplied[] = [];
+  readonly appliedLabels: LabelsApplied[] = [];
   /** Reports that came so far. */
   reports = 0;
   /** Reserve requests received so far, each once. */
@@ -108,6 +111,11 @@ export class ScriptedControl {
     for (const { stream } of this.#sessions) this.#sendPolicies(stream);
   }
 
+  /** Sends labels to every connected sidecar. */
+  sendLabels(value: Partial<PodLabels>): void {
+    for (const { stream } of this.#sessions) say(stream, { case: 'labels', value });
+  }
+
   /** Every shard gets an owner that knows nothing of the one before. */
   replaceOwners(): void {
     this.#epoch += 1;
@@ -156,6 +164,7 @@ export class ScriptedControl {
       if (this.isFrozen || said === undefined) return;
       if (said.case === 'hello') session = this.#welcome(stream, said.value);
       if (said.case === 'policiesApplied') this.applied.push(said.value);
+      if (said.case === 'labelsApplied') this.appliedLabels.push(said.value);
       if (said.case === 'report' && session !== undefined)
         this.#take(session.hello.instance, readReport(said.value));
     });

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKeBAoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIAEIJCgdtZXNzYWdlIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkipAMKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSAASKQoGcHJpY2VzGLQBIAEoCzIWLmZseWJhbGwudjEuTGlzdFByaWNlc0gAQgkKB21lc3NhZ2UiIAoKTGlzdFByaWNlcxISCgpjb21wcmVzc2VkGAEgASgMIqQBCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkSFgoNcHJpY2VzX2RpZ2VzdBi0ASABKAkiugEKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIZChBzaWRlY2FyX3NldHRpbmdzGKoBIAEoCRIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCBIXCg9yZXBvcnRfZXZlcnlfbXMYeCABKA0iPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIjQKD1BvbGljaWVzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAxIPCgdwcm9ibGVtGAIgASgJImgKBk93bmVycxIQCghyZXZpc2lvbhgBIAEoAxIlCghyZXBsaWNhcxgCIAMoCzITLmZseWJhbGwudjEuUmVwbGljYRIlCgZzaGFyZHMYAyADKAsyFS5mbHliYWxsLnYxLk93bmVyc2hpcCIuCgtPd25lcnNUYWtlbhIQCghyZXZpc2lvbhgBIAEoAxINCgVhc2tlZBgCIAMoDSIoCgdSZXBsaWNhEgwKBG5hbWUYASABKAkSDwoHYWRkcmVzcxgCIAEoCSI6CglPd25lcnNoaXASDQoFc2hhcmQYASABKA0SDwoHcmVwbGljYRgCIAEoCRINCgVlcG9jaBgDIAEoAyLAAwoLU2hhcmRSZXBvcnQSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRILCgNzZXEYBCABKAMSDwoHZGVjaWRlZBgFIAMoAxITCgtlbmRlZF9iZWxvdxgGIAEoAxIdCgRhc2tzGAcgAygLMg8uZmx5YmFsbC52MS5Bc2sSIAoEZW5kcxgIIAMoCzISLmZseWJhbGwudjEuQXNrRW5kEiUKB3RvcF91cHMYCSADKAsyFC5mbHliYWxsLnYxLkFza1RvcFVwEicKBmxlYXNlcxgKIAMoCzIXLmZseWJhbGwudjEuTGVhc2VSZXBvcnQSDwoHbGVhdmluZxgLIAEoCBIQCghyZXZpc2lvbhgMIAEoAxIUCgx0b2xkX3J1bm5pbmcYDSABKAgSJwoGc2hhcmVzGA4gAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIwCgtlcXVhbF9wYXJ0cxgPIAMoCzIbLmZseWJhbGwudjEuRXF1YWxQYXJ0UmVwb3J0EhAKCHByaW9yaXR5GCggASgJEhgKEGNsdXN0ZXJfcHJpb3JpdHkYKSABKAkihAEKD0VxdWFsUGFydFJlcG9ydBIMCgRydWxlGAEgASgJEg8KB3Nlc3Npb24YAiABKAMSDQoFYWNrZWQYAyABKAMSDAoEcGFydBgEIAEoARIMCgRpZGxlGAUgASgIEhEKCXNpbGVudF9tcxgGIAEoAxIUCgxzcGVudF9iZWZvcmUYByABKAMijwMKC1NoYXJlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIdCgRjYWxsGAIgASgLMg8uZmx5YmFsbC52MS5Bc2sSDwoHc2Vzc2lvbhgDIAEoAxINCgVhY2tlZBgEIAEoAxIUCgxsZWFzZWRfdG90YWwYBSABKAMSEAoIcmV0dXJuZWQYBiABKAMSDQoFbGV2ZWwYByABKAMSEAoIcmVmdW5kZWQYCCABKAMSFQoNcmVmdW5kX2FnZV9tcxgJIAEoAxIMCgRwYXJ0GAogASgBEg8KB3R5cGljYWwYCyABKAESDAoEaWRsZRgMIAEoCBIMCgRvdmVyGA0gASgIEg8KB2xhcmdlc3QYDiABKAESFQoNcGVyaW9kX2VuZF9tcxgPIAEoAxILCgNzZXEYESABKAMSEAoIcmVmaWxsZWQYEiABKAMSFgoOcmVmaWxsZWRfa25vd24YEyABKAMSFQoNc3BlbnRfdW5rbm93bhgUIAEoAxIQCghwZXJzaXN0cxgVIAEoCEoECBAQEVIIYWxvbmVfbXMiqwMKA0FzaxIKCgJpZBgBIAEoAxINCgVydWxlcxgCIAMoCRIOCgZ0ZW5hbnQYAyABKAkSDQoFYWdlbnQYBCABKAkSFAoMYWdlbnRfbGlzdGVkGAUgASgIEgwKBHVzZXIYBiABKAkSFQoNdXNlcl92ZXJpZmllZBgHIAEoCBIPCgdzZXNzaW9uGAggASgJEgwKBHRvb2wYCSABKAkSDQoFbW9kZWwYCiABKAkSEAoIdXBzdHJlYW0YCyABKAkSCwoDcG9kGAwgASgJEhQKC3BvZF9zZXNzaW9uGNwBIAEoCBIPCgdjb3N0X2F0GA0gAygNEhQKDGNvc3RfYW1vdW50cxgOIAMoARIQCghtZXRlcmluZxgPIAEoCRITCgttYXhfaG9sZF9tcxgQIAEoDRITCgtjYWxsZXJfaGFzaBgRIAEoBxIPCgdydW5uaW5nGBIgASgIEg8KB3BhdGllbnQYEyABKAgSJQoGb3V0cHV0GBQgASgLMhUuZmx5YmFsbC52MS5PdXRwdXRDYXASEgoKaGVsZF9maXJzdBgVIAEoCBIMCgRzdW1zGFogAygBIoQBCglPdXRwdXRDYXASDgoGdG9rZW5zGAEgASgBEg0KBWxlYXN0GAIgASgBEhQKDGxlYXN0X2Jlc2lkZRgDIAEoARIMCgRrZXB0GAQgASgIEhQKDGlucHV0X21pY3JvcxgFIAEoARIeChZvdXRwdXRfbWljcm9zX3Blcl9tdG9rGAYgASgBIiIKBkFza0VuZBIKCgJpZBgBIAEoAxIMCgR1c2VkGAIgAygBIjkKCEFza1RvcFVwEgoKAmlkGAEgASgDEhMKC3VzZWRfc29fZmFyGAIgAygBEgwKBGhlbGQYAyADKAEiMAoKQnVja2V0UGFydBITCgttaWxsaV9wZXJfcxgBIAEoAxINCgVidXJzdBgCIAEoAyJ3CglIZWxkTGVhc2USHQoEY2FsbBgBIAEoCzIPLmZseWJhbGwudjEuQXNrEiQKBHBhcnQYAiABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQiwQEKC0xlYXNlUmVwb3J0Eg4KBmJ1Y2tldBgBIAEoAxIlCgZiZWZvcmUYAiABKAsyFS5mbHliYWxsLnYxLkhlbGRMZWFzZRIRCglsZWFzZV9zZXEYAyABKAMSEAoIcmV0dXJuZWQYBCABKAMSGgoSZGVtYW5kX21pbGxpX3Blcl9zGAUgASgDEhgKEHN1cmVfbWlsbGlfcGVyX3MYBiABKAMSEQoJY2FsbF9zaXplGAcgASgDEg0KBWxldmVsGAggASgDIq0CCgpTaGFyZFJlcGx5Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SEwoLaW5fcmVwbHlfdG8YBCABKAMSJgoHYW5zd2VycxgFIAMoCzIVLmZseWJhbGwudjEuQXNrQW5zd2VyEg0KBWVuZGVkGAYgAygDEiEKBmxlYXNlcxgHIAMoCzIRLmZseWJhbGwudjEuTGVhc2USIQoGc2hhcmVzGAggAygLMhEuZmx5YmFsbC52MS5TaGFyZRIPCgdzcHJlYWRzGAkgASgIEioKC2VxdWFsX3BhcnRzGAogAygLMhUuZmx5YmFsbC52MS5FcXVhbFBhcnQSDgoGY2xvc2VkGAsgAygDEhEKCGhvbGRzX21zGJsBIAEoDSJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyL6AQoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAgSKAoGc2hhZG93GAogASgLMhguZmx5YmFsbC52MS5TaGFkb3dEZW5pYWxCDQoLX291dHB1dF9jYXAifwoMU2hhZG93RGVuaWFsEhUKDXJlZnVzZWRfY2xhc3MYASABKAkSDgoGcmVhc29uGAIgASgJEg8KB3dhaXRfbXMYAyABKAMSJQoGbGltaXRzGAQgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSEAoIb3ZlcmZsb3cYBSABKAgibgoJTGltaXRMZWZ0EgwKBHJ1bGUYASABKAkSEQoJcmVtYWluaW5nGAIgASgBEhEKCXJlcXVlc3RlZBgDIAEoARINCgVhaGVhZBgEIAEoARIMCgRkZWJ0GAUgASgBEhAKCHJlc2VydmVkGAYgASgBIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAzJYCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwAWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLUBAoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIAEIJCgdtZXNzYWdlIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkiywMKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSAASKQoGcHJpY2VzGLQBIAEoCzIWLmZseWJhbGwudjEuTGlzdFByaWNlc0gAEiUKBmxhYmVscxjwASABKAsyEi5mbHliYWxsLnYxLkxhYmVsc0gAQgkKB21lc3NhZ2UiYgoGTGFiZWxzEigKA3BvZBgBIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzEi4KCW5hbWVzcGFjZRgCIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzIooBCg9WZXJzaW9uZWRMYWJlbHMSNwoGbGFiZWxzGAEgAygLMicuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMuTGFiZWxzRW50cnkSDwoHdmVyc2lvbhgCIAEoBBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjYKDUxhYmVsc0FwcGxpZWQSDgoGZGlnZXN0GAEgASgJEhUKDWNoYW5nZWRfYXRfbXMYAiABKAMiIAoKTGlzdFByaWNlcxISCgpjb21wcmVzc2VkGAEgASgMIr0BCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkSFgoNcHJpY2VzX2RpZ2VzdBi0ASABKAkSFwoOZm9sbG93c19sYWJlbHMY8AEgASgIIroBCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSGQoQc2lkZWNhcl9zZXR0aW5ncxiqASABKAkSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMiwAMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIo8DCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAhKBAgQEBFSCGFsb25lX21zIqsDCgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIUCgtwb2Rfc2Vzc2lvbhjcASABKAgSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgSDAoEc3VtcxhaIAMoASKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyKtAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAxIRCghob2xkc19tcxibASABKA0iegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi+gEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIEigKBnNoYWRvdxgKIAEoCzIYLmZseWJhbGwudjEuU2hhZG93RGVuaWFsQg0KC19vdXRwdXRfY2FwIn8KDFNoYWRvd0RlbmlhbBIVCg1yZWZ1c2VkX2NsYXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgd3YWl0X21zGAMgASgDEiUKBmxpbWl0cxgEIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0EhAKCG92ZXJmbG93GAUgASgIIm4KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAESDQoFYWhlYWQYBCABKAESDAoEZGVidBgFIAEoARIQCghyZXNlcnZlZBgGIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMyWAoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAFiBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * A message from a sidecar to a replica.
@@ -120,6 +120,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: PodTraffic;
     case: "podTraffic";
+  } | {
+    /**
+     * Sent after each `labels`, once the policies that select them are active.
+     *
+     * @generated from field: flyball.v1.LabelsApplied labels_applied = 240;
+     */
+    value: LabelsApplied;
+    case: "labelsApplied";
   } | { case: undefined; value?: undefined };
 };
 
@@ -435,6 +443,15 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
      */
     value: ListPrices;
     case: "prices";
+  } | {
+    /**
+     * Sent to a sidecar in a pod that `follows_labels`: after `welcome`, and whenever they may have changed. The first
+     * comes before `policies`, unless the replica does not know the pod yet.
+     *
+     * @generated from field: flyball.v1.Labels labels = 240;
+     */
+    value: Labels;
+    case: "labels";
   } | { case: undefined; value?: undefined };
 };
 
@@ -444,6 +461,91 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 8);
+
+/**
+ * The labels that the selectors of policies test, as the API server has them. They replace the sidecar's own.
+ *
+ * @generated from message flyball.v1.Labels
+ */
+export type Labels = Message<"flyball.v1.Labels"> & {
+  /**
+   * Those of the pod that the sidecar's token names.
+   *
+   * @generated from field: flyball.v1.VersionedLabels pod = 1;
+   */
+  pod?: VersionedLabels | undefined;
+
+  /**
+   * Those of the pod's namespace.
+   *
+   * @generated from field: flyball.v1.VersionedLabels namespace = 2;
+   */
+  namespace?: VersionedLabels | undefined;
+};
+
+/**
+ * Describes the message flyball.v1.Labels.
+ * Use `create(LabelsSchema)` to create a new message.
+ */
+export const LabelsSchema: GenMessage<Labels> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 9);
+
+/**
+ * All labels of one resource.
+ *
+ * @generated from message flyball.v1.VersionedLabels
+ */
+export type VersionedLabels = Message<"flyball.v1.VersionedLabels"> & {
+  /**
+   * Values by key.
+   *
+   * @generated from field: map<string, string> labels = 1;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * The resource version at which the replica's watch was. A sidecar never goes back to a lower one.
+   *
+   * @generated from field: uint64 version = 2;
+   */
+  version: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.VersionedLabels.
+ * Use `create(VersionedLabelsSchema)` to create a new message.
+ */
+export const VersionedLabelsSchema: GenMessage<VersionedLabels> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 10);
+
+/**
+ * Reports the labels by which the sidecar selects policies. It affects only the status of policies.
+ *
+ * @generated from message flyball.v1.LabelsApplied
+ */
+export type LabelsApplied = Message<"flyball.v1.LabelsApplied"> & {
+  /**
+   * SHA-256 of two lines, in hexadecimal: the labels of the pod, and those of the namespace. Each line has sorted
+   * KEY=VALUE pairs, separated by commas.
+   *
+   * @generated from field: string digest = 1;
+   */
+  digest: string;
+
+  /**
+   * When they became active, in milliseconds since 1970. Increases with every change; of two reports the newer counts.
+   *
+   * @generated from field: int64 changed_at_ms = 2;
+   */
+  changedAtMs: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.LabelsApplied.
+ * Use `create(LabelsAppliedSchema)` to create a new message.
+ */
+export const LabelsAppliedSchema: GenMessage<LabelsApplied> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * Published prices that the control plane has fetched and checked. They replace the sidecar's built-in ones, unless
@@ -465,7 +567,7 @@ export type ListPrices = Message<"flyball.v1.ListPrices"> & {
  * Use `create(ListPricesSchema)` to create a new message.
  */
 export const ListPricesSchema: GenMessage<ListPrices> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * Identifies the sidecar. If its certificate names a sidecar, namespace and name must match the certificate's URI,
@@ -537,6 +639,13 @@ export type Hello = Message<"flyball.v1.Hello"> & {
    * @generated from field: string prices_digest = 180;
    */
   pricesDigest: string;
+
+  /**
+   * The sidecar applies `labels`. Earlier versions do not.
+   *
+   * @generated from field: bool follows_labels = 240;
+   */
+  followsLabels: boolean;
 };
 
 /**
@@ -544,7 +653,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * The replica accepts the sidecar.
@@ -617,7 +726,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * All active policies.
@@ -652,7 +761,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * A full snapshot of the stops made by `flyball stop`.
@@ -673,7 +782,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * Reports whether the sidecar has loaded a revision of the policies.
@@ -701,7 +810,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * A full snapshot of the replicas and the owners of shards.
@@ -736,7 +845,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * Acknowledges Owners. It lets a new owner know which sidecars hold nothing from an earlier owner.
@@ -764,7 +873,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * One control replica.
@@ -792,7 +901,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * One shard that is owned.
@@ -827,7 +936,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * From a sidecar to the owner of a shard. Sent when there is something to report, and at least once a second while
@@ -964,7 +1073,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * A sidecar's equal allowance under one rate. It applies to every bucket of the rate, even to those that the sidecar
@@ -1029,7 +1138,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * A sidecar's share of one token bucket. Units are whole numbers, and amounts are totals since the share began.
@@ -1184,7 +1293,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * A reserve request: one call reserves from limits of one shard, either from all of them or from none.
@@ -1363,7 +1472,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * The cap on the length of a call's response. Lengths are output tokens, summed over all of its responses.
@@ -1419,7 +1528,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * Reports that a call has ended. Resent until acknowledged.
@@ -1447,7 +1556,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * Reports the usage of a call that is still running.
@@ -1482,7 +1591,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * A portion of a token bucket.
@@ -1510,7 +1619,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * What the sidecar holds of a bucket, as an earlier owner leased it.
@@ -1545,7 +1654,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * The status of a bucket at a sidecar that has a lease of it, or has enough calls to need one. Only sidecars of earlier
@@ -1616,7 +1725,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 28);
+  messageDesc(file_flyball_v1_control_service, 31);
 
 /**
  * From the owner of a shard to a sidecar.
@@ -1717,7 +1826,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 29);
+  messageDesc(file_flyball_v1_control_service, 32);
 
 /**
  * The equal allowance that the owner assigns to a sidecar, for every bucket of a rate. The equal allowances of all
@@ -1781,7 +1890,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 30);
+  messageDesc(file_flyball_v1_control_service, 33);
 
 /**
  * The owner's answer about a sidecar's share of one token bucket.
@@ -1897,7 +2006,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 31);
+  messageDesc(file_flyball_v1_control_service, 34);
 
 /**
  * The answer to a reserve request.
@@ -1984,7 +2093,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 32);
+  messageDesc(file_flyball_v1_control_service, 35);
 
 /**
  * A denial that is recorded and not enforced.
@@ -2033,7 +2142,7 @@ export type ShadowDenial = Message<"flyball.v1.ShadowDenial"> & {
  * Use `create(ShadowDenialSchema)` to create a new message.
  */
 export const ShadowDenialSchema: GenMessage<ShadowDenial> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 33);
+  messageDesc(file_flyball_v1_control_service, 36);
 
 /**
  * The level of one limit at its owner.
@@ -2089,7 +2198,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 34);
+  messageDesc(file_flyball_v1_control_service, 37);
 
 /**
  * A portion of a bucket, leased for a fixed time after the answered report was sent. Only replicas of earlier versions
@@ -2146,7 +2255,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 35);
+  messageDesc(file_flyball_v1_control_service, 38);
 
 /**
  * The service of one control replica.

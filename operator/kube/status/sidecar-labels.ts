@@ -1,0 +1,124 @@
+// The labels by which the sidecar of each pod selects policies. They can differ from those of the pod: for a moment
+// after a change, and permanently in a sidecar that is too old to follow labels.
+
+import { type Selectable, selects } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
+import { digestOfLabels } from '../../../wire/pod-labels.ts';
+import type { RegisteredSidecar } from '../../sidecars/register-layout.ts';
+import type { AgentPod } from '../pods/agent-pod.ts';
+import type { SelectablePods } from './pod-selection.ts';
+
+/** The labels of a sidecar that is not known to have those of its pod. */
+export type LabelLag =
+  /** It follows labels. `labels` is undefined if it is not known which ones it has. */
+  | { readonly kind: 'pending'; readonly labels: Selectable | undefined }
+  /** It does not follow labels, and keeps those of its injection. */
+  | { readonly kind: 'fixed'; readonly labels: Selectable };
+
+type LaggingPod = AgentPod & { readonly labelLag?: LabelLag | undefined };
+
+type Reporter = Pick<RegisteredSidecar, 'podUid' | 'followsLabels' | 'appliedLabels'>;
+
+type Confirmed = Selectable & { readonly digest: string };
+
+/**
+ * Resolves the digests that sidecars report. It remembers the last confirmed labels of each pod, so that a change of
+ * one label leaves the status of unrelated policies alone.
+ */
+export class SidecarLabels {
+  /** By uid of the pod. */
+  #confirmed: ReadonlyMap<string, Confirmed> = new Map();
+
+  /** The lag of each pod that has one, by uid. A pod whose sidecar is not registered has none. */
+  findLags(
+    sidecars: readonly Reporter[],
+    pods: Iterable<AgentPod>,
+    namespaces: ReadonlyMap<string, LabelSet>,
+  ): ReadonlyMap<string, LabelLag> {
+    const reporters = newestByPod(sidecars);
+    const lags = new Map<string, LabelLag>();
+    const confirmed = new Map<string, Confirmed>();
+    for (const pod of pods) {
+      const reporter = reporters.get(pod.uid);
+      if (reporter === undefined) continue;
+      if (reporter.followsLabels !== true) {
+        lags.set(pod.uid, toFixedLag(pod));
+        continue;
+      }
+      const live = liveLabelsOf(pod, namespaces);
+      const known = resolve(reporter.appliedLabels?.digest, live, this.#confirmed.get(pod.uid));
+      if (known !== undefined) confirmed.set(pod.uid, known);
+      if (!isSame(known, live)) lags.set(pod.uid, { kind: 'pending', labels: known });
+    }
+    this.#confirmed = confirmed;
+    return lags;
+  }
+}
+
+/** The labels that have this digest: the live ones, the last confirmed ones, or none that are known. */
+function resolve(
+  digest: string | undefined,
+  live: Selectable,
+  last: Confirmed | undefined,
+): Confirmed | undefined {
+  if (digest === undefined) return undefined;
+  // This runs for every pod after any change in the cluster, so it hashes only labels that were read again.
+  const liveDigest = isSame(last, live) ? last?.digest : digestOfLabels(live);
+  if (digest === liveDigest) return { ...live, digest };
+  return digest === last?.digest ? last : undefined;
+}
+
+function isSame(known: Selectable | undefined, live: Selectable): boolean {
+  return known?.labels === live.labels && known.namespaceLabels === live.namespaceLabels;
+}
+
+/** Several replicas list a sidecar. A dead one has an old report, and one of an earlier version has none. */
+function newestByPod(sidecars: readonly Reporter[]): ReadonlyMap<string, Reporter> {
+  const rankOf = (sidecar: Reporter | undefined): number =>
+    sidecar?.appliedLabels?.changedAtMs ?? (sidecar?.followsLabels === true ? 0 : -1);
+  const newest = new Map<string, Reporter>();
+  for (const sidecar of sidecars)
+    if (rankOf(sidecar) >= rankOf(newest.get(sidecar.podUid))) newest.set(sidecar.podUid, sidecar);
+  return newest;
+}
+
+function liveLabelsOf(
+  { labels, namespace }: AgentPod,
+  namespaces: ReadonlyMap<string, LabelSet>,
+): Selectable {
+  return { labels, namespaceLabels: namespaces.get(namespace) ?? { [NAMESPACE_NAME_LABEL]: namespace } };
+}
+
+/** The lag of a sidecar that does not follow labels. */
+export function toFixedLag({ injectedLabels = { labels: {}, namespaceLabels: {} } }: AgentPod): LabelLag {
+  return { kind: 'fixed', labels: injectedLabels };
+}
+
+/** Whether the sidecar of a selected pod may lack the policy, because it has not applied the pod's labels. */
+export function lacksLabels(policy: Policy, { labelLag }: LaggingPod): boolean {
+  if (labelLag === undefined) return false;
+  if (labelLag.labels !== undefined) return !selects(policy, labelLag.labels, 'cluster');
+  const isByName = policy.namespaceSelector.every(({ key }) => key === NAMESPACE_NAME_LABEL);
+  return policy.selector.length > 0 || !isByName;
+}
+
+/**
+ * The pods whose sidecar cannot follow labels, and therefore lacks the policy although it selects the pod, or keeps it
+ * although it does not.
+ */
+export function findMisselected<Pod extends LaggingPod>(
+  policy: Policy,
+  view: SelectablePods<Pod>,
+): readonly Pod[] {
+  if (policy.selector.length + policy.namespaceSelector.length === 0) return [];
+  const namespaces = policy.namespace === undefined ? [...view.pods.keys()].sort() : [policy.namespace];
+  return namespaces.flatMap((name) =>
+    (view.pods.get(name) ?? []).filter(
+      (pod) =>
+        pod.labelLag?.kind === 'fixed' &&
+        selects(policy, pod.labelLag.labels, 'cluster') !==
+          selects(policy, liveLabelsOf(pod, view.namespaceLabels), 'cluster'),
+    ),
+  );
+}

@@ -1,0 +1,65 @@
+// Sends each sidecar the labels of its pod and namespace. They come from watches that the replica has anyway, so no pod
+// costs a watch or a request.
+
+import type { PodLabels } from '../../wire/pod-labels.ts';
+import type { SidecarIdentity } from './sidecar-hello.ts';
+import { type SidecarStream, toResponse } from './sidecar-stream.ts';
+
+/** Knows the labels of pods. */
+export interface LabelSource {
+  /**
+   * Undefined while the pod or its namespace is unknown. A set of labels stays the same object until its resource is
+   * read again.
+   */
+  labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined;
+  /** Calls `listener` after any pod or namespace has changed. */
+  onChange(listener: () => void): void;
+}
+
+/** Changes within this time are batched. Pods change all the time, and each batch looks at every stream. */
+const GAP_MS = 100;
+
+type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
+
+/** Tracks which labels each stream has got. Without a source, as outside a cluster, it sends nothing. */
+export class LabelPush {
+  readonly #source: LabelSource | undefined;
+  readonly #followers = new Map<SidecarStream, Follower>();
+  #isScheduled = false;
+
+  constructor(source: LabelSource | undefined) {
+    this.#source = source;
+    source?.onChange(() => {
+      if (this.#isScheduled) return;
+      this.#isScheduled = true;
+      setTimeout(() => {
+        this.#isScheduled = false;
+        for (const stream of this.#followers.keys()) this.send(stream);
+      }, GAP_MS).unref();
+    });
+  }
+
+  /** Sends the labels on a new stream, and again whenever they may have changed. */
+  add(stream: SidecarStream, sidecar: SidecarIdentity): void {
+    if (sidecar.followsLabels !== true) return;
+    this.#followers.set(stream, { sidecar });
+    this.send(stream);
+  }
+
+  remove(stream: SidecarStream): void {
+    this.#followers.delete(stream);
+  }
+
+  /** Sends the labels if they are due. Skips a full stream: call it again when the stream drains. */
+  send(stream: SidecarStream): void {
+    const follower = this.#followers.get(stream);
+    const value = follower && this.#source?.labelsOfPod(follower.sidecar);
+    if (follower === undefined || value === undefined || stream.isFull) return;
+    // Equal labels that were read again are sent again. This replica may have missed a change and its reversal, of
+    // which another replica has sent only the change.
+    const { sent } = follower;
+    if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
+    follower.sent = value;
+    stream.send(toResponse({ case: 'labels', value }));
+  }
+}

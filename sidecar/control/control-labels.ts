@@ -1,0 +1,121 @@
+// The labels of the sidecar's pod and namespace, as the control plane sends them. They replace those of the injection.
+//
+// Invariant: neither set goes back to an older resource version, even across restarts. Each replica has its own
+// watches, and one that lags must not lift a stop that a newer label has brought.
+
+import { join } from 'node:path';
+import { SavedFile } from '../../common/state-file/saved-file.ts';
+import { isMap, mapOf } from '../../core/common/plain-value.ts';
+import type { Selectable } from '../../core/policy/plan.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
+import type { Labels } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import {
+  type AppliedLabels,
+  digestOfLabels,
+  type PodLabels,
+  type VersionedLabels,
+} from '../../wire/pod-labels.ts';
+
+export type ControlLabelsOptions = {
+  /** Undefined if nothing persists across restarts. */
+  readonly folder: string | undefined;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly log: Log;
+  /** Resolves once the policies that select the `current` labels are active. */
+  changed(): Promise<void>;
+};
+
+/** The last change of labels, and the end of its activation. */
+type LabelChange = AppliedLabels & { readonly activated: Promise<void> };
+
+const FORMAT = 1;
+
+/** Tracks the newest labels that any replica has sent. */
+export class ControlLabels {
+  readonly #options: ControlLabelsOptions;
+  readonly #file: SavedFile | undefined;
+  #newest: PodLabels | undefined;
+  #change: LabelChange | undefined;
+
+  constructor(options: ControlLabelsOptions) {
+    const { folder, log } = options;
+    this.#options = options;
+    this.#file =
+      folder === undefined ? undefined : new SavedFile(join(folder, 'control-labels.json'), 'labels', log);
+  }
+
+  /** Undefined until labels are received or resumed. */
+  get current(): Selectable | undefined {
+    return this.#newest && toSelectable(this.#newest);
+  }
+
+  /** Reads the labels of an earlier process; call it before any policies. Logs an unusable file. Never rejects. */
+  async resume(): Promise<void> {
+    await this.#file?.resume((text) => {
+      this.#newest = parse(text);
+      this.#record(digestOfLabels(toSelectable(this.#newest)), Promise.resolve());
+    });
+  }
+
+  /**
+   * Applies what a replica has sent, as far as it is newer. Resolves once the labels are active and saved. Rejects with
+   * a Problem (INVALID) for an incomplete message.
+   */
+  async take({ pod, namespace }: Labels): Promise<AppliedLabels> {
+    if (pod === undefined || namespace === undefined)
+      throw new Problem('INVALID', 'labels lack the pod or the namespace');
+    const before = this.#newest;
+    this.#newest = { pod: newer(before?.pod, pod), namespace: newer(before?.namespace, namespace) };
+    this.#file?.keep(format(this.#newest));
+    const digest = digestOfLabels(toSelectable(this.#newest));
+    const { activated, ...applied } =
+      this.#change?.digest === digest ? this.#change : this.#record(digest, this.#options.changed());
+    await Promise.all([activated, this.saved()]);
+    return applied;
+  }
+
+  /** Resolves once nothing is left to write. Never rejects. */
+  async saved(): Promise<void> {
+    await this.#file?.close();
+  }
+
+  #record(digest: string, activated: Promise<void>): LabelChange {
+    const wallMs = Math.floor(this.#options.clock.wallMs());
+    this.#change = { digest, activated, changedAtMs: Math.max(wallMs, (this.#change?.changedAtMs ?? 0) + 1) };
+    return this.#change;
+  }
+}
+
+function toSelectable({ pod, namespace }: PodLabels): Selectable {
+  return { labels: pod.labels, namespaceLabels: namespace.labels };
+}
+
+function newer(known: VersionedLabels | undefined, received: VersionedLabels): VersionedLabels {
+  return known !== undefined && known.version > received.version ? known : received;
+}
+
+/** A version is a string, because it may exceed the integers of JSON. */
+function format({ pod, namespace }: PodLabels): string {
+  const toData = ({ labels, version }: VersionedLabels) => ({ labels, version: String(version) });
+  return JSON.stringify({ format: FORMAT, pod: toData(pod), namespace: toData(namespace) });
+}
+
+/** Throws for anything that `format` did not write. */
+function parse(text: string): PodLabels {
+  const data = mapOf(JSON.parse(text));
+  if (data.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);
+  return { pod: parseLabels(data.pod), namespace: parseLabels(data.namespace) };
+}
+
+function parseLabels(data: unknown): VersionedLabels {
+  const { labels, version } = mapOf(data);
+  if (!isLabelSet(labels) || !/^\d+$/.test(String(version))) throw new Problem('INVALID', 'it is damaged');
+  return { labels, version: BigInt(String(version)) };
+}
+
+function isLabelSet(value: unknown): value is LabelSet {
+  return isMap(value) && Object.values(value).every((each) => typeof each === 'string');
+}

@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest';
+import type { LabelSet } from '../../../../core/policy/value/selector.ts';
+import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
+import {
+  findMisselected,
+  lacksLabels,
+  SidecarLabels,
+} from '../../../../operator/kube/status/sidecar-labels.ts';
+import { digestOfLabels } from '../../../../wire/pod-labels.ts';
+import { allow, readPolicy } from '../sample-policies.ts';
+
+const NAMESPACE = { 'kubernetes.io/metadata.name': 'agents', tier: 'free' };
+const NAMESPACES = new Map([['agents', NAMESPACE]]);
+
+const ENV = [
+  { name: 'FLYBALL_LABELS', value: 'app=coder,empty=' },
+  { name: 'FLYBALL_NAMESPACE_LABELS', value: 'tier=free' },
+];
+
+const OLD = { podUid: 'u' };
+const NEW = { ...OLD, followsLabels: true } as const;
+
+const reportOf = (labels: LabelSet, changedAtMs = 1) => ({
+  ...NEW,
+  appliedLabels: { digest: digestOfLabels({ labels, namespaceLabels: NAMESPACE }), changedAtMs },
+});
+
+/** The pod, which has these labels now, with the lag of its sidecar. */
+function podOf(
+  labels: LabelSet,
+  sidecars: Parameters<SidecarLabels['findLags']>[0],
+  known = new SidecarLabels(),
+) {
+  const metadata = { namespace: 'agents', name: 'a', uid: 'u', labels };
+  const pod = readAgentPod({ metadata, spec: { initContainers: [{ name: 'flyball', env: ENV }] } });
+  return { ...pod, labelLag: known.findLags(sidecars, [pod], NAMESPACES).get('u') };
+}
+
+function policyFor(matchLabels: LabelSet) {
+  const { parsed } = readPolicy(allow(1, { selector: { matchLabels } }));
+  if (parsed.kind === 'invalid') throw new Error('the policy of a test is invalid');
+  return parsed.policy;
+}
+
+const CODER = { app: 'coder' };
+const STOPPED = { ...CODER, stopped: 'true' };
+
+describe('a sidecar that follows labels', () => {
+  it('lacks every policy with a selector until it reports labels, and no other', () => {
+    const pod = podOf(CODER, [NEW]);
+    expect([lacksLabels(policyFor(CODER), pod), lacksLabels(policyFor({}), pod)]).toEqual([true, false]);
+  });
+
+  it('lacks only the policies that a new label brings, until it reports that', () => {
+    const known = new SidecarLabels();
+    podOf(CODER, [reportOf(CODER)], known);
+    const pod = podOf(STOPPED, [reportOf(CODER)], known);
+    expect([lacksLabels(policyFor(STOPPED), pod), lacksLabels(policyFor(CODER), pod)]).toEqual([true, false]);
+    expect(podOf(STOPPED, [reportOf(STOPPED, 2)], known).labelLag).toBeUndefined();
+  });
+
+  it('is judged by its newest report, whatever dead and older replicas list', () => {
+    const sidecars = [reportOf(STOPPED, 1), reportOf(CODER, 2), OLD, NEW];
+    for (const listed of [sidecars, sidecars.toReversed()]) {
+      expect(lacksLabels(policyFor(STOPPED), podOf(STOPPED, listed))).toBe(true);
+      expect(podOf(CODER, listed).labelLag).toBeUndefined();
+    }
+  });
+});
+
+describe('a sidecar that is too old to follow labels', () => {
+  it.each([
+    ['an added label selects it', STOPPED, STOPPED, 1],
+    ['a removed label selected it', {}, CODER, 1],
+    ['the change does not matter to the policy', STOPPED, CODER, 0],
+    ['a label without a value is unchanged', { empty: '' }, { empty: '' }, 0],
+  ])('where %s', (_, labels, selector, reported) => {
+    const view = { pods: new Map([['agents', [podOf(labels, [OLD])]]]), namespaceLabels: NAMESPACES };
+    expect(findMisselected(policyFor(selector), view)).toHaveLength(reported);
+  });
+});

@@ -1,0 +1,161 @@
+// A sidecar that gets its labels from a control plane with real owners.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { digestOfLabels } from '../../../wire/pod-labels.ts';
+import { createFolder } from '../../folder.ts';
+import { SILENT } from '../../silent-log.ts';
+import type { Governed } from '../governed.ts';
+import { until } from '../until.ts';
+import { call, startControlled, startScripted } from './controlled.ts';
+import type { ScriptedControl } from './scripted-control.ts';
+
+const NAMESPACE = { 'kubernetes.io/metadata.name': 'default' };
+
+/** A policy for the pods that have its name as a label. */
+const policyFor = (name: string, spec: string): string =>
+  `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: ${name}}\n` +
+  `spec: {selector: {matchExpressions: [{key: ${name}, operator: Exists}]}, ${spec}}\n`;
+
+/** Holds a call for longer than a test waits. */
+const slowly = (per: string): string =>
+  `limits: [{name: l, per: [${per}], unit: Requests, rates: [{limit: 1, window: 59s, strict: true}], onLimit: {maxWait: 60s}}]`;
+
+const POLICIES = [
+  policyFor('stopped', 'stops: [{allCalls: true}]'),
+  policyFor('shared', slowly('agent')),
+  policyFor('local', slowly('pod')),
+  policyFor('once', 'limits: [{name: l, unit: Requests, rates: [{limit: 1, window: 744h}]}]'),
+].join('---\n');
+
+/** Sends labels, and resolves to the digest of the reply. */
+async function send(control: ScriptedControl, version: bigint, labels: LabelSet, ofNamespace = version) {
+  const { length } = control.appliedLabels;
+  control.sendLabels({ pod: { labels, version }, namespace: { labels: NAMESPACE, version: ofNamespace } });
+  return until(() => control.appliedLabels[length]?.digest, Boolean);
+}
+
+const reasonOf = async (sidecar: Governed) => (await call(sidecar)).headers.get('flyball-reason');
+
+/** Starts a sidecar with these labels, and a call that is held at the owner or in the sidecar. */
+async function holdCall(labels: LabelSet) {
+  const control = await startScripted(POLICIES);
+  const sidecar = await startControlled([control.address]);
+  await send(control, 1n, labels);
+  // At a new owner, the bucket of such a rate starts empty.
+  if ('local' in labels) await call(sidecar);
+  const held = call(sidecar);
+  await until(
+    async () =>
+      'local' in labels ? /^flyball_held_calls.* 1$/m.test(await sidecar.metrics()) : control.asks.size > 0,
+    Boolean,
+  );
+  return { control, held };
+}
+
+describe('the labels that a control plane sends', () => {
+  it('replace those of the sidecar, and are active when it acknowledges them', async () => {
+    const control = await startScripted(POLICIES);
+    const sidecar = await startControlled([control.address], {
+      settings: { labels: new Map([['stopped', '']]) },
+    });
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+    expect(await send(control, 1n, {})).toBe(digestOfLabels({ labels: {}, namespaceLabels: NAMESPACE }));
+    expect(await reasonOf(sidecar)).toBeNull();
+    await send(control, 2n, { stopped: '' });
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+
+  it('count for later policies too', async () => {
+    const control = await startScripted(policyFor('other', 'restrictedTools: [rm]'));
+    const sidecar = await startControlled([control.address]);
+    await send(control, 1n, { stopped: '' });
+    await control.publish(POLICIES);
+    await until(() => control.applied.length === 2, Boolean);
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+
+  it('never go back, even if the lagging replica knows more of the namespace', async () => {
+    const control = await startScripted(POLICIES);
+    const sidecar = await startControlled([control.address]);
+    const newest = await send(control, 2n ** 60n + 1n, { stopped: '' }, 1n);
+    expect(await send(control, 2n ** 60n, {}, 2n)).toBe(newest);
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+
+  it('bring sidecars under one shared limit, whose use outlasts a removal of the label', async () => {
+    const control = await startScripted(POLICIES);
+    const one = await startControlled([control.address], { workload: { pod: 'one' } });
+    const two = await startControlled([control.address], { workload: { pod: 'two' } });
+    const statusesUnder = async (version: bigint, labels: LabelSet) => {
+      await send(control, version, labels);
+      await until(() => control.appliedLabels.length === 2 * Number(version), Boolean);
+      return [(await call(one)).status, (await call(two)).status];
+    };
+    expect(await statusesUnder(1n, { once: '' })).toEqual([200, 429]);
+    expect(await statusesUnder(2n, {})).toEqual([200, 200]);
+    expect(await statusesUnder(3n, { once: '' })).toEqual([429, 429]);
+  });
+
+  it.each(['shared', 'local'])('stop a call that a %s limit holds', async (limit) => {
+    const { control, held } = await holdCall({ [limit]: '' });
+    await send(control, 2n, { [limit]: '', stopped: '' });
+    expect((await held).headers.get('flyball-reason')).toBe('STOPPED');
+  }, 50_000);
+
+  it.each(['shared', 'local'])('release a held call whose %s limit no longer applies', async (limit) => {
+    const { control, held } = await holdCall({ [limit]: '' });
+    await send(control, 2n, {});
+    expect((await held).status).toBe(200);
+  }, 50_000);
+
+  it('end the stream if they are incomplete, and change nothing', async () => {
+    const control = await startScripted(POLICIES);
+    const sidecar = await startControlled([control.address]);
+    await send(control, 1n, { stopped: '' });
+    control.sendLabels({ pod: { labels: {}, version: 2n } });
+    await until(() => control.hellos.length === 2, Boolean);
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+});
+
+describe('a sidecar that restarts', () => {
+  async function stopAndEnd() {
+    const folder = createFolder();
+    onTestFinished(() => folder.remove());
+    const settings = { podState: folder.path };
+    const control = await startScripted(POLICIES);
+    const first = await startControlled([control.address], { settings });
+    await send(control, 7n, { stopped: '' });
+    await first.sidecar.close();
+    return { control, folder, settings };
+  }
+
+  it('has its last labels during an outage', async () => {
+    const { control, settings } = await stopAndEnd();
+    const { address } = control;
+    await control.close();
+    expect(await reasonOf(await startControlled([address], { settings }))).toBe('STOPPED');
+  });
+
+  it('takes no older labels than it had', async () => {
+    const { control, settings } = await stopAndEnd();
+    const sidecar = await startControlled([control.address], { settings });
+    await until(() => control.hellos.length === 2, Boolean);
+    await send(control, 6n, {});
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+
+  it.each([
+    '{',
+    '{"format": 2}',
+    '{"format": 1, "pod": {"labels": {"a": 1}, "version": "1"}}',
+  ])('logs and ignores the saved labels %s', async (text) => {
+    const { control, folder, settings } = await stopAndEnd();
+    folder.write('control-labels.json', text);
+    const warnings: string[] = [];
+    const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
+    expect(await reasonOf(await startControlled([control.address], { settings, log }))).toBeNull();
+    expect(warnings).toContain('kept labels cannot be used and are ignored');
+  });
+});
