@@ -1,4 +1,4 @@
-// Watches the keys below a prefix: lists them, then watches from the next revision. It lists again after any failure (a
+// Watches the keys below a prefix: lists them, then watches from that revision. It lists again after any failure (a
 // broken or stalled stream, a compacted revision), and also periodically.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -23,6 +23,8 @@ const PACE: EtcdWatcherPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs:
 /** Exponential backoff before listing again after a failure. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 10_000;
+/** A watch that fails after this time did work, and the backoff starts again. */
+const LASTED_MS = 30_000;
 
 /** The dependencies of a watcher. */
 export type EtcdWatcherOptions = {
@@ -61,8 +63,11 @@ export class EtcdWatcher {
   async #run(): Promise<void> {
     let failures = 0;
     while (!this.#stopped.signal.aborted) {
+      const startMs = performance.now();
       const isHealthy = await this.#keepUp().catch(() => false);
-      failures = isHealthy ? 0 : failures + 1;
+      // Otherwise rare failures would add up to the longest pause, and delay a stop for that long.
+      const hasLasted = performance.now() - startMs > LASTED_MS;
+      failures = isHealthy || hasLasted ? 0 : failures + 1;
       const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** failures);
       // Jitter, so that replicas that lost the same etcd do not reconnect together.
       await pause(Math.random() * longestMs, undefined, this.#stopped).catch(() => undefined);
@@ -119,17 +124,21 @@ export class EtcdWatcher {
       stream.on('data', ({ canceled, events }) => {
         receivedMs = performance.now();
         if (canceled) end(false);
-        else if (events.length > 0) this.#take(events);
+        else this.#take(events);
       });
-      stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision + 1 } });
+      // Not from the next revision: etcd answers no progress request until it has reached the start of the watch, so on
+      // a quiet etcd the stream would look dead.
+      stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision } });
       // It may have been stopped while the stream was made.
       if (this.#stopped.signal.aborted) stop();
     });
   }
 
-  /** The events of a revision come together. */
+  /** The events of a revision come together. Those of the listed revision are known already. */
   #take(events: readonly IEvent[]): void {
-    for (const { type, kv } of events) {
+    const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);
+    if (unknown.length === 0) return;
+    for (const { type, kv } of unknown) {
       const entry = toEntry(kv);
       if (type === 'Delete') this.#entries.delete(entry.key);
       else this.#entries.set(entry.key, entry);

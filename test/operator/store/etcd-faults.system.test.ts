@@ -1,11 +1,16 @@
 // What the store does when etcd is stalled, killed, emptied, cut off, compacted or full.
 
 import { execFile } from 'node:child_process';
+import type { EventEmitter } from 'node:events';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
-import { EtcdWatcher, type EtcdWatcherPace } from '../../../operator/store/etcd-watcher.ts';
+import {
+  EtcdWatcher,
+  type EtcdWatcherOptions,
+  type EtcdWatcherPace,
+} from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { startRelay } from '../../sidecar/front-ends/grpc/relay.ts';
@@ -164,6 +169,33 @@ describe('one etcd', () => {
       () => valuesOf(seen.at(-1)),
       (values) => values === '4',
     );
+  });
+
+  it('that is quiet keeps its watch, and repeats no event that was listed', async () => {
+    const [store, client] = [open(etcd.url), connect(etcd.url)];
+    await put(store, '/quiet/a', '1');
+    const seen: Reading[] = [];
+    const counts = { responses: 0, failures: 0 };
+    const watches: EtcdWatcherOptions['watches'] = {
+      leave: () => counts.failures++,
+      call: async (terms, make) => {
+        const opened = await client.call(terms, make);
+        (opened as { stream: EventEmitter }).stream.on('data', () => counts.responses++);
+        return opened;
+      },
+    };
+    const pace: EtcdWatcherPace = { relistMs: 60_000, probeMs: 50, silenceMs: 5_000 };
+    const watcher = new EtcdWatcher(
+      { reads: client, watches, readTerms: TERMS, pace },
+      '/quiet/',
+      (reading) => seen.push(reading),
+    );
+    onTestFinished(() => watcher.stop());
+    await until(
+      () => counts,
+      ({ responses, failures }) => responses > 5 || failures > 0,
+    );
+    expect([counts.failures, seen.map(valuesOf)]).toEqual([0, ['1']]);
   });
 
   it('whose answer to a write is lost is not asked twice', async () => {
