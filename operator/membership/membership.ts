@@ -125,8 +125,14 @@ export class Membership {
     this.#isLeaving = true;
     clearInterval(this.#timer);
     await Promise.all(this.#tasks.values());
-    // Unlist first, so that the others can compute the next owner of each shard.
-    if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
+    try {
+      // Unlist first, so that the others can compute the next owner of each shard.
+      if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
+    } catch (error) {
+      // Nothing can be handed over. The shards must stop all the same, or their timers would keep the process alive.
+      for (const claim of this.#own.keys()) this.#lose(claim);
+      throw error;
+    }
     await Promise.all([...this.#own.keys()].map((claim) => user.release(claim)));
     this.#stopWatching();
     await this.#lease?.revoke();
