@@ -39,7 +39,10 @@ export type LeaseView = {
   /** Earlier versions omit it. */
   readonly bound?: ShareBound;
   readonly key: Readonly<Record<string, string>>;
-  /** Refill rate and capacity of the share. Both are 0 if the sidecar reserves each call at the owner. */
+  /**
+   * Refill rate and capacity of the share, in the steps that owners count, such as millionths of a dollar. Both are 0
+   * if the sidecar reserves each call at the owner.
+   */
   readonly perSecond: number;
   readonly burst: number;
   /** The recent demand of its agents. */
@@ -85,7 +88,6 @@ export function toSharesView(source: SharesSource): SharesView {
   };
 }
 
-/** For a leasable limit, one unit is one call. */
 function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedShare, sidecar: string): LeaseView {
   return {
     sidecar,

@@ -46,13 +46,19 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
 /** Adds a line with today's spend to the head of a page, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
-  const most = today.agents.map((each) => `${toPrintable(each.agent, MAX_NAME)} ${toDollars(each)}`);
+  const most = today.agents.map((each) => `${nameOf(each)} ${toDollars(each)}`);
   return lines.toSpliced(
     lines.indexOf(''),
     0,
     `Spent today: ${toDollars(today)}; most by ${most.join(', ')}`,
     ...(today.guessedMicros > 0 ? [toGuessNote(`$${toUsd(today.guessedMicros)}`)] : []),
   );
+}
+
+/** Agents in different namespaces may have the same name. On a laptop there is only `default`. */
+function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
+  const name = toPrintable(agent, MAX_NAME);
+  return namespace === 'default' ? name : `${toPrintable(namespace, MAX_NAME)}/${name}`;
 }
 
 function toDollars({

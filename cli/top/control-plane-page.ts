@@ -1,7 +1,10 @@
 // Renders the control plane for `top`: its problems, the usage of shared limits, and the share of each sidecar.
 
+import { UNITS } from '../../core/call/unit.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
+import type { LeaseView, ShareView } from '../../operator/shares-view.ts';
 import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
@@ -131,18 +134,50 @@ function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
   return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
 }
 
-/** Leases come first, because other sidecars cannot use what is leased. */
+/**
+ * Leases come first, because other sidecars cannot use what is leased. Calls are counted for all keys of a limit
+ * together, so they are in the row of a lease only if the limit has no keys.
+ */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
-  return [
-    ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [
-      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', keyOf({ key }), '', ''],
-      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toLastSeen(silentMs, 'share')],
-    ]),
-    ...shares.map(({ sidecar, policy, limit, bound, running, waiting, silentMs }) => [
-      ...[sidecar, policy, limit, bound ? boundOf(bound) : '', '', String(running), String(waiting)],
-      ...['', '', '', toLastSeen(silentMs, 'calls')],
-    ]),
-  ];
+  const callsByHolder = Map.groupBy(shares, holderOf);
+  const leaseRows = leases.map((lease) => {
+    const calls = Object.keys(lease.key).length > 0 ? undefined : callsByHolder.get(holderOf(lease))?.pop();
+    const lastSeen = toLastSeen(lease.silentMs, calls === undefined ? 'share' : 'calls');
+    return [...nameCells(lease), keyOf(lease), ...callCells(calls), ...leaseCells(lease), lastSeen];
+  });
+  const callRows = shares
+    .filter((calls) => callsByHolder.get(holderOf(calls))?.includes(calls))
+    .map((calls) => [
+      ...nameCells(calls),
+      'all',
+      ...callCells(calls),
+      '',
+      '',
+      '',
+      toLastSeen(calls.silentMs, 'calls'),
+    ]);
+  return [...leaseRows, ...callRows];
+}
+
+/** A restarted sidecar keeps its name, and only the time since its last report tells it from its dead predecessor. */
+function holderOf(held: LeaseView | ShareView): string {
+  return JSON.stringify([...nameCells(held), held.silentMs < DISCONNECTED_MS.calls]);
+}
+
+function nameCells({ sidecar, policy, limit, bound }: LeaseView | ShareView): string[] {
+  return [sidecar, policy, limit, bound ? boundOf(bound) : ''];
+}
+
+function callCells(calls: ShareView | undefined): string[] {
+  return calls === undefined ? ['', ''] : [String(calls.running), String(calls.waiting)];
+}
+
+/** Owners count in steps, such as millionths of a dollar. The cells have the unit of the limit. */
+function leaseCells({ bound, perSecond, burst, wantedPerSecond }: LeaseView): string[] {
+  const unit = UNITS.find((each) => each === bound?.unit) ?? 'Requests';
+  const amount = (steps: number): string => String(toAmountOf(unit, Math.round(steps)));
+  const rate = (steps: number): string => (toAmountOf(unit, 1) === 1 ? steps.toFixed(1) : amount(steps));
+  return [rate(perSecond), amount(burst), rate(wantedPerSecond)];
 }
 
 function toLastSeen(silentMs: number, has: keyof typeof DISCONNECTED_MS): string {

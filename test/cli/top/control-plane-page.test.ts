@@ -102,7 +102,7 @@ describe('the page of the control plane', () => {
       'sidecar      policy     limit  unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
       '-----------  ---------  -----  ----  --------  ----  -------  --------  -----  --------  ---------',
       'default/two  default/p  calls        user=ann                     50.0     40      80.3       12 s',
-      'default/one  default/p  calls                     3        1                                     -',
+      'default/one  default/p  calls        all          3        1                                     -',
     ]);
   });
 
@@ -122,8 +122,23 @@ describe('the page of the control plane', () => {
       wantedPerSecond: 1,
     }));
     const shares = [{ ...of(60), running: 1, waiting: 0 }];
-    const rows = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })])).slice(-3);
-    expect(rows.map((row) => row.split(/ {2,}/)[3])).toEqual(['Requests/1m', 'Requests/24h', 'Requests/1m']);
+    const rows = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })])).slice(-2);
+    expect(rows.map((row) => row.split(/ {2,}/)[3])).toEqual(['Requests/1m', 'Requests/24h']);
+  });
+
+  it('has one row for the share and the calls of a sidecar, in the unit of the limit', () => {
+    const bound = { unit: 'USD', windowSeconds: 0, period: 'Day' } as const;
+    const held = { sidecar: 'default/one', ...NAMED, bound, silentMs: 0 };
+    const lease = { ...held, key: {}, perSecond: 0, burst: 56_680_140, wantedPerSecond: 20_000.4 };
+    const leases = [{ ...lease, burst: 1_000_000, silentMs: 20_000 }, lease];
+    const shares = [{ ...held, running: 2, waiting: 1 }];
+    const lines = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })]));
+    const rows = lines.filter((line) => line.startsWith('default/one'));
+    expect(rows.map((row) => row.split(/ {2,}/).slice(5))).toEqual([
+      // The sidecar of the same pod before it restarted.
+      ['0.00', '1.00', '0.02', '20 s'],
+      ['2', '1', '0.00', '56.68014', '0.02', '-'],
+    ]);
   });
 
   it('says what is missing: replicas, owners, sidecars', () => {
