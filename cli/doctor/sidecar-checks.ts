@@ -37,7 +37,7 @@ const notPulled: Check = {
         return {
           where: `${workload} in ${namespace}`,
           problem: `${countPods(pods)} cannot get the image ${image} (${state?.waiting?.reason})`,
-          note: 'push it there, or give imagePullSecrets to the service account; the events say what the registry answers',
+          note: 'correct its name, push it there, or give imagePullSecrets to the service account; the events say what the registry answers',
           fix: `kubectl events --for pod/${pods[0].metadata.name} -n ${namespace}`,
         };
       },
@@ -134,8 +134,10 @@ const outdated: Check = {
   title: 'Running sidecars have a different version than newly injected ones.',
   severity: 'risk',
   find: (cluster) => {
-    const images = operatorsOf(cluster).map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));
-    if (images.length === 0) return [];
+    const operators = operatorsOf(cluster);
+    // Until the operators run the new image, it may not exist or not start, and an upgrade would break sidecars.
+    if (!operators.some((operator) => isRolledOut(cluster, operator))) return [];
+    const images = operators.map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));
     return toFindings(
       governedPods(cluster).filter(({ image }) => !images.includes(image)),
       (pods) => `the sidecars of ${countPods(pods)} are not of the image ${images[0]}`,
@@ -200,6 +202,16 @@ function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
   };
   return new Set(
     selectingPolicies(cluster).flatMap(({ policy }) => findMisselected(policy, view).map(nameOf)),
+  );
+}
+
+/** True if every pod of an operator has the image of its Deployment, and one is ready. */
+function isRolledOut(cluster: ClusterSnapshot, operator: WorkloadResource): boolean {
+  const pods = operatorPods(cluster, operator);
+  const image = operator.spec.template.spec.containers[0]?.image;
+  return (
+    pods.every(({ spec }) => spec.containers[0]?.image === image) &&
+    pods.some(({ status }) => status?.containerStatuses?.[0]?.ready)
   );
 }
 
