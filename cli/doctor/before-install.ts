@@ -7,8 +7,11 @@ import { isOurs, isPart, releaseOf } from './components.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
 import type { LabelledResource, LimitRange, WebhookConfiguration } from './resources.ts';
 
-/** The oldest Kubernetes that the chart supports is 1.MIN_MINOR. */
-export const MIN_MINOR = 34;
+/**
+ * The oldest Kubernetes that the chart supports is 1.MIN_MINOR: the first whose kubelet restarts a sidecar with a new
+ * image, as `kubectl flyball upgrade` needs.
+ */
+export const MIN_MINOR = 32;
 
 /** Any resource, with the few fields that these checks read. */
 export type FoundResource = LabelledResource & {

@@ -4,4 +4,4 @@ description: 'The governor for AI agents: rate limits, budgets and backpressure 
 type: application
 version: 0.3.0
 appVersion: 0.3.0
-kubeVersion: '>=1.34.0-0'
+kubeVersion: '>=1.32.0-0'
