@@ -281,7 +281,7 @@ export class ControlReplica implements ClaimUser {
     for (const name of before.keys()) if (!now.has(name)) log.warn('a replica left', { name });
   }
 
-  /** Logs each change of the store's health once. */
+  /** Logs each change of the store's health once. `foreign` is logged by installation-store.ts. */
   #logStore(): void {
     const { store, log } = this.#options;
     const { kind } = store.health;
@@ -292,7 +292,7 @@ export class ControlReplica implements ClaimUser {
         'etcd does not answer: shared limits have no owner until it does, and sidecars use their fallback allowances',
       );
     else if (kind === 'full') log.error('etcd is full: policies and budgets cannot be written');
-    else log.info('etcd answers again');
+    else if (kind === 'well') log.info('etcd answers again');
   }
 
   async #sweep(): Promise<void> {

@@ -18,6 +18,8 @@ export type ControlView = {
   readonly store: StoreHealth['kind'];
   /** How long etcd has been unavailable. Undefined while it is available, and in responses of earlier versions. */
   readonly storeSilentMs: number | undefined;
+  /** Why the replica is refused, if `store` is `foreign`. */
+  readonly storeProblem?: string;
   readonly directory: SourceState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<ReplicaMember, 'address' | 'healthPort'>)[];
@@ -47,6 +49,7 @@ export function toControlView(state: ReplicaState): ControlView {
     policies: policies && { revision: policies.revision, digest: policies.digest, lineage: policies.lineage },
     store: store.kind,
     storeSilentMs: storeSilentMs(state),
+    ...(store.kind === 'foreign' && { storeProblem: store.problem }),
     directory: source,
     publisher: cluster?.holders.get('publisher')?.replica,
     replicas: [...(cluster?.members ?? [])].map(([name, { address, healthPort }]) => ({

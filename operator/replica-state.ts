@@ -58,7 +58,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   const shards = savedShards(state);
   const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
-    { name: 'etcd', ok: store.kind !== 'silent', detail: describeStore(state) },
+    { name: 'etcd', ok: isUsable(store), detail: describeStore(state) },
     { name: 'replica', ok: isMember, detail: describeMember(state) },
     {
       name: 'policies',
@@ -76,6 +76,10 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   ];
 }
 
+function isUsable({ kind }: StoreHealth): boolean {
+  return kind === 'well' || kind === 'full';
+}
+
 function describeStore({ store, nowMs }: ReplicaState): string {
   switch (store.kind) {
     case 'well':
@@ -84,14 +88,16 @@ function describeStore({ store, nowMs }: ReplicaState): string {
       return 'it is full: policies and budgets cannot be written until space is freed';
     case 'silent':
       return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars use their fallback allowances until it does`;
+    case 'foreign':
+      return store.problem;
   }
 }
 
 function describeMember({ store, isMember, replica }: ReplicaState): string {
   if (isMember) return 'the others see it';
-  return store.kind === 'silent'
-    ? 'without etcd the others do not see it'
-    : `it is not listed in etcd: if that lasts, is another one called ${replica}?`;
+  return isUsable(store)
+    ? `it is not listed in etcd: if that lasts, is another one called ${replica}?`
+    : 'without etcd the others do not see it';
 }
 
 function describeRegistry(registry: RegistryState | undefined): string {

@@ -37,6 +37,7 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
   address: { words: 'URL without a path', schema: { ...TEXT, pattern: '^(https?://[^/?#@ ]+/?)?$' } },
+  prefix: { words: '/NAME/', schema: { ...TEXT, pattern: '^(/[A-Za-z0-9_.-]{1,63}/)?$' } },
   // `--set` makes a text of a fraction.
   ratio: {
     words: '0 to 1',

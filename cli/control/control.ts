@@ -110,6 +110,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
+  const { InstallationStore, STANDALONE } = await import('../../operator/membership/installation-store.ts');
   const { FileAccess } = await import('../../operator/sidecars/file-access.ts');
   const log = createOperatorLog('control');
   const { port } = settings.listen;
@@ -121,7 +122,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
     },
     {
       access: await FileAccess.open(settings, log),
-      store: createEtcdStore({ address, clock: createClock() }),
+      store: new InstallationStore(createEtcdStore({ address, clock: createClock() }), STANDALONE, log),
       source: withCheckedEdits(createPolicyDirectory(policies, createProcessParser())),
       log,
       page: toControlPage(settings.pagePort, confirmation),

@@ -16,7 +16,7 @@ const NO_CONTROL_PLANE = ['sidecar-not-ready', 'sidecar-not-connected', 'sidecar
 const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled'];
 
 const OF_AN_INSTALLATION = [
-  ...['operator-not-ready', 'one-replica', 'etcd-unwell', 'etcd-forgets'],
+  ...['operator-not-ready', 'one-replica', 'etcd-unwell', 'etcd-foreign', 'etcd-forgets'],
   ...['image-not-pulled', 'webhook-distrusted', 'certificate-ends'],
 ];
 
@@ -34,6 +34,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
     when: ({ where }) => /^statefulset\/\S+-etcd /.test(where),
   },
   { cause: 'etcd-unwell', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
+  { cause: 'etcd-foreign', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
   { cause: 'operator-not-ready', effects: ['webhook-unreachable', ...NO_INJECTION, ...NO_CONTROL_PLANE] },
   // Sidecars use the same Service.
   { cause: 'webhook-unreachable', effects: [...NO_INJECTION, ...NO_CONTROL_PLANE] },

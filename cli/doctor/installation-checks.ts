@@ -97,6 +97,23 @@ const etcdUnwell: Check = {
   },
 };
 
+const etcdForeign: Check = {
+  name: 'etcd-foreign',
+  title: 'The keys in etcd belong to another installation, so the operators refuse to use them.',
+  severity: 'mistake',
+  find: (cluster) =>
+    operatorsOf(cluster).flatMap((operator) => {
+      const problem = cluster.replicas
+        .filter(({ pod }) => pod.startsWith(`${operator.metadata.namespace}/`))
+        .map(({ control }) => control?.storeProblem)
+        .find((each) => each !== undefined);
+      if (problem === undefined) return [];
+      const note = 'the fix starts without data, below a NAME that no other installation has';
+      const fix = helmUpgrade(operator, 'etcd.prefix=/NAME/');
+      return [{ where: `deployment ${nameOf(operator)}`, problem, note, fix }];
+    }),
+};
+
 const FULL: CheckFinding = {
   where: 'etcd',
   problem: 'it is full and takes no writes (alarm NOSPACE)',
@@ -189,7 +206,7 @@ const clock: Check = {
 };
 
 export const INSTALLATION_CHECKS: readonly Check[] = [
-  ...[missing, twice, down, alone, etcdUnwell, etcdForgets, clock],
+  ...[missing, twice, down, alone, etcdUnwell, etcdForeign, etcdForgets, clock],
 ];
 
 function logsOf(part: WorkloadResource, component: 'operator' | 'etcd'): string {

@@ -1,5 +1,6 @@
 // `kubectl flyball backup save|restore`: the same as `flyball backup`, for the etcd of the chart. It needs no operator.
 
+import { ETCD_SETTINGS } from '../../operator/store/etcd-settings.ts';
 import type { TlsFiles } from '../../runtime/grpc-tls.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { BACKUP_HELP, BACKUP_SETTINGS, runBackupTask, toBackupTask } from '../control/backup.ts';
@@ -27,10 +28,11 @@ export const clusterBackup = clusterCommand({
     const { operator } = await findInstallation(kubectl);
     const { namespace = '' } = operator.metadata;
     const secret = variableOf(operator, 'FLYBALL_OWN_ETCD');
+    const prefix = variableOf(operator, ETCD_SETTINGS.etcdPrefix.env) ?? ETCD_SETTINGS.etcdPrefix.default;
     if (secret === undefined)
       throw new Problem(
         'INVALID',
-        'this installation uses an etcd of yours: run `flyball backup` with --etcd URL',
+        `this installation uses an etcd of yours: run \`flyball backup\` with --etcd URL --etcd-prefix ${prefix}`,
       );
     const [name, tls, by] = await Promise.all([
       findMember(kubectl, namespace),
@@ -39,7 +41,7 @@ export const clusterBackup = clusterCommand({
     ]);
     return withPortForward(kubectl, { namespace, name, ports: [CLIENT_PORT] }, (forward) => {
       const url = new URL(`https://${forward.addressOf(CLIENT_PORT).host}`);
-      return runBackupTask(task, { urls: [url], readTls: () => tls }, by, invocation.terminal);
+      return runBackupTask(task, { urls: [url], prefix, readTls: () => tls }, by, invocation.terminal);
     });
   },
 });

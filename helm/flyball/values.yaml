@@ -157,6 +157,9 @@ crds:
 etcd:
   # Endpoints of your own etcd, which replaces the chart's etcd, such as [https://etcd.example:2379]. [texts]
   endpoints: []
+  # Prefix of all keys, such as /flyball-staging/; by default /flyball/. Each cluster that shares an etcd needs its own. A
+  # new prefix starts without data. [prefix]
+  prefix: ''
   # With endpoints: name of a Secret with ca.crt, tls.crt and tls.key. Changes are picked up without a restart.
   tlsSecret: ''
   # With endpoints: name of a Secret with username and password, instead of a client certificate. Only ca.crt of

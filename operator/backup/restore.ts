@@ -20,7 +20,14 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
-import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
+import {
+  CLAIMS,
+  CLUSTER_PREFIX,
+  claimKey,
+  INSTALLATION_KEY,
+  OFFSET_KEY,
+  readCluster,
+} from '../membership/cluster-layout.ts';
 import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
@@ -98,6 +105,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     ...toNewest(entry, registry.head.policies),
     // Links to the page that were revoked since must not open it again.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
+    // The data now belongs to the installation that starts next, which may be in a new cluster.
+    { kind: 'delete', key: INSTALLATION_KEY },
     ...CLAIMS.map((claim): StoreChange => ({ kind: 'delete', key: claimKey(claim) })),
   ]);
   return { entry, budgetKeys };

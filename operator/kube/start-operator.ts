@@ -8,9 +8,11 @@ import type { Log } from '../../runtime/log.ts';
 import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
 import { createTelemetry, type Telemetry } from '../../runtime/telemetry.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
+import { InstallationStore } from '../membership/installation-store.ts';
 import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
+import type { Store } from '../store/store.ts';
 import { serveWebhooks, type WebhookParts } from './admission/webhooks.ts';
 import type { ApiAddress } from './api/api-address.ts';
 import { ApiClient } from './api/api-client.ts';
@@ -21,6 +23,7 @@ import { conditionOf } from './api/resource.ts';
 import { Certificates } from './certificates/certificates.ts';
 import { EtcdCertificates } from './certificates/etcd-certificates.ts';
 import { readOwner } from './certificates/owner-reference.ts';
+import { readInstallation } from './cluster-installation.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { createClusterPage } from './page/cluster-page.ts';
@@ -84,7 +87,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   await checkRights(client, settings);
   const { address, etcdCertificates } = await toOwnEtcd(parts.etcd, settings, foundation);
   const certificates = await openCertificates(settings, foundation);
-  const store = createEtcdStore({ address, clock });
+  const store = await openStore(address, settings, foundation);
   const deletions = new Deletions(store);
   const policies = new ClusterPolicies(client, deletions, log, () => certificates.secrets);
   const watch = new ClusterWatch(client, log);
@@ -174,6 +177,17 @@ function openCertificates(
   const domain = `${service}.${namespace}.svc`;
   const names = [domain, `${domain}.cluster.local`, ...(advertise === undefined ? [] : [advertise.host])];
   return Certificates.open({ client, clock, namespace, names });
+}
+
+/** Only this cluster has certificates for the chart's own etcd, whose volumes may be moved to a new cluster. */
+async function openStore(
+  address: EtcdAddress,
+  settings: OperatorParts['settings'],
+  { client, clock, log }: Foundation,
+): Promise<Store> {
+  if (settings.ownEtcd !== undefined) return createEtcdStore({ address, clock });
+  const installation = await readInstallation(client, settings);
+  return new InstallationStore(createEtcdStore({ address, clock }), installation, log);
 }
 
 /** Adds certificates to the address of the chart's own etcd. Any other etcd address is returned unchanged. */

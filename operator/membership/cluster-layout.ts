@@ -4,6 +4,7 @@
 //   shards/07      the shard's owner, tied to its lease. Written once for each ownership: its revision is the epoch.
 //   publisher      the replica that publishes policies, in the same way.
 //   offset         added to every revision and epoch that sidecars get. A restore writes it: etcd's revisions drop.
+//   installation   the id of the installation that uses all keys. No backup has it, and a restore deletes it.
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -15,6 +16,7 @@ const SHARD_KEYS = `${ROOT}shards/`;
 
 export const CLUSTER_PREFIX = ROOT;
 export const OFFSET_KEY = `${ROOT}offset`;
+export const INSTALLATION_KEY = `${ROOT}installation`;
 
 /** What only one replica holds at a time: a shard, or the right to publish. */
 export type ReplicaClaim = number | 'publisher';

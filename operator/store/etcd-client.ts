@@ -11,6 +11,8 @@ import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 export type EtcdAddress = EtcdAccess & {
   /** Its members; at least one. */
   readonly urls: readonly URL[];
+  /** Where a store keeps its keys; by default KEY_PREFIX. */
+  readonly prefix?: string;
 };
 
 /** How a call is made. */
@@ -129,7 +131,7 @@ const ERRORS: readonly (readonly [words: RegExp, code: ProblemCode, message: str
   [
     /permission denied/,
     'FORBIDDEN',
-    'etcd does not let us read or write the keys below /flyball/: give the user a role that does',
+    'etcd does not let us read or write the keys below --etcd-prefix (by default /flyball/): give the user a role that does',
   ],
 ];
 

@@ -5,6 +5,7 @@ import { type SettingParser, secret, string, urls } from '../../runtime/setting-
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { readTextFileSync } from '../../runtime/text-file.ts';
 import type { EtcdAddress } from './etcd-client.ts';
+import { KEY_PREFIX } from './store.ts';
 
 /** Addresses of the members of one etcd. */
 function members(): SettingParser<readonly URL[]> {
@@ -23,6 +24,20 @@ function members(): SettingParser<readonly URL[]> {
   };
 }
 
+const PREFIX_HINT =
+  'one name of letters, digits, ".", "_" and "-" between two slashes, such as /flyball-staging/';
+
+/** One name only, so that no prefix lies below another one, whose restore would delete its keys. */
+const PREFIX: SettingParser<string> = {
+  form: 'PREFIX',
+  hint: PREFIX_HINT,
+  secret: false,
+  parse: (text) =>
+    /^\/[\w.-]{1,63}\/$/.test(text)
+      ? { kind: 'valid', value: text }
+      : { kind: 'invalid', problem: `is not a prefix; write ${PREFIX_HINT}` },
+};
+
 /** How etcd is reached. */
 export const ETCD_SETTINGS = {
   etcd: {
@@ -30,6 +45,13 @@ export const ETCD_SETTINGS = {
     env: 'FLYBALL_ETCD',
     parser: members(),
     doc: 'The members of the etcd that stores policies, claims and budgets.',
+  },
+  etcdPrefix: {
+    flag: '--etcd-prefix',
+    env: 'FLYBALL_ETCD_PREFIX',
+    parser: PREFIX,
+    default: KEY_PREFIX,
+    doc: 'The prefix of all keys in etcd. Each installation that shares an etcd needs its own.',
   },
   etcdCa: {
     flag: '--etcd-ca',
@@ -64,12 +86,13 @@ export const ETCD_SETTINGS = {
 
 /** The etcd that settings name; undefined when they name none. Throws a Problem (INVALID) when something is missing. */
 export function toEtcdAddress(settings: SettingsOf<typeof ETCD_SETTINGS>): EtcdAddress | undefined {
-  const { etcd: urls, etcdCa, etcdCert, etcdKey, etcdUser, etcdPassword } = settings;
+  const { etcd: urls, etcdPrefix: prefix, etcdCa, etcdCert, etcdKey, etcdUser, etcdPassword } = settings;
   if (urls === undefined) return undefined;
   const own = together(etcdCert, etcdKey, '--etcd-cert and --etcd-key');
   const user = together(etcdUser, etcdPassword, '--etcd-user and FLYBALL_ETCD_PASSWORD');
   return {
     urls,
+    prefix,
     readTls: () => ({
       ca: etcdCa === undefined ? undefined : readPem(etcdCa),
       own: own && { cert: readPem(own[0]), key: readPem(own[1]) },

@@ -7,6 +7,7 @@ import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { rangeOf, readRange } from './etcd-range.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
+import { withPrefix } from './prefixed-store.ts';
 import {
   KEY_PREFIX,
   type Store,
@@ -37,6 +38,7 @@ export type EtcdStoreOptions = {
 
 /** Connects at once. Checks and compacts etcd until the store is closed. */
 export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: EtcdStoreOptions): Store {
+  const { prefix: root = KEY_PREFIX } = address;
   // Separate connections, so that a failure of one kind of call does not affect the others.
   const clients = {
     reads: new EtcdClient(address),
@@ -44,11 +46,11 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     watches: new EtcdClient(address),
     leases: new EtcdClient(address),
   };
-  const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs });
+  const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs, root });
   const watchers = new Set<EtcdWatcher>();
   const leases = new Set<EtcdLease>();
   let isClosed = false;
-  return {
+  const store: Store = {
     get health() {
       return upkeep.health;
     },
@@ -76,6 +78,7 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
       for (const client of Object.values(clients)) client.close();
     },
   };
+  return root === KEY_PREFIX ? store : withPrefix(store, root);
 }
 
 async function write(
@@ -111,13 +114,13 @@ function toOperation(change: StoreChange): IRequestOp {
 /** The interval of health checks. etcd serves them from memory. */
 const CHECK_MS = 3_000;
 
-const ONE_KEY = { ...rangeOf(KEY_PREFIX), limit: 1, keys_only: true };
-
 /** What upkeep needs. */
 type UpkeepOptions = {
   readonly client: EtcdClient;
   readonly terms: CallTerms;
   readonly clock: Clock;
+  /** The prefix of all keys. A user of etcd may have no right to read others. */
+  readonly root: string;
   /**
    * History is kept for at least this long, and at most twice as long. An etcd that compacts by itself may keep less.
    */
@@ -152,10 +155,11 @@ class EtcdUpkeep {
   }
 
   async #check(): Promise<void> {
-    const { client, terms } = this.#options;
+    const { client, terms, root } = this.#options;
+    const oneKey = { ...rangeOf(root), limit: 1, keys_only: true };
     try {
       // A linearizable read needs a quorum. A member without one would still answer other requests.
-      const { header } = await client.call(terms, (etcd, call) => etcd.kv.range(ONE_KEY, call));
+      const { header } = await client.call(terms, (etcd, call) => etcd.kv.range(oneKey, call));
       this.#health = { kind: (await this.#isFull()) ? 'full' : 'well' };
       await this.#compact(header.revision);
     } catch {

@@ -33,7 +33,7 @@ export type StoreChange =
  */
 export type Written = { readonly kind: 'written'; readonly revision: number } | { readonly kind: 'conflict' };
 
-/** The prefix of every key of Flyball. If etcd has users, Flyball's user needs read and write access to it. */
+/** The prefix of every key of Flyball. In etcd another one may replace it: see prefixed-store.ts. */
 export const KEY_PREFIX = '/flyball/';
 
 /** The most conditions, and the most changes, of one write: etcd's own default. */
@@ -69,7 +69,9 @@ export type StoreHealth =
   /** The store serves reads, but rejects writes and new leases until space is freed. */
   | { readonly kind: 'full' }
   /** The store has been unavailable since this monotonic time. */
-  | { readonly kind: 'silent'; readonly sinceMs: number };
+  | { readonly kind: 'silent'; readonly sinceMs: number }
+  /** The keys belong to another installation. `problem` names it, and the fix. */
+  | { readonly kind: 'foreign'; readonly problem: string };
 
 /**
  * A transactional key-value store with leases and watches. Every method rejects with a Problem on failure:

@@ -269,6 +269,8 @@ describe('the chart', () => {
     const etcd = { FLYBALL_ETCD: 'https://a:2379,https://b:2379' };
     const ca = { FLYBALL_ETCD_CA: '/etc/etcd/ca.crt' };
     expect(environmentOf()).toEqual(etcd);
+    expect(environmentOf('etcd.prefix=/staging/')).toEqual({ ...etcd, FLYBALL_ETCD_PREFIX: '/staging/' });
+    expect(() => environmentOf('etcd.prefix=/flyball/staging/')).toThrow('prefix');
     expect(environmentOf('etcd.tlsSecret=tls')).toEqual({
       ...etcd,
       ...ca,

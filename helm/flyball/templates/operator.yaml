@@ -46,6 +46,9 @@ spec:
         {{- end }}
         - {name: FLYBALL_ETCD, value: '{{ include "flyball.etcd" . }}'}
         {{- with .Values.etcd }}
+        {{- with .prefix }}
+        - {name: FLYBALL_ETCD_PREFIX, value: {{ quote . }}}
+        {{- end }}
         {{- if not .endpoints }}
         - {name: FLYBALL_OWN_ETCD, value: {{ $.Release.Name }}-etcd}
         {{- else }}

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ControlView } from '../../../operator/control-view.ts';
 import { createFolder, type Folder } from '../../folder.ts';
@@ -39,13 +39,13 @@ afterAll(async () => {
   folder.remove();
 });
 
-const words = (name: string): string[] => [
-  ...['control', '--policies', folder.path, '--etcd', etcd.url.origin, '--name', name],
+const words = (name: string, { url } = etcd): string[] => [
+  ...['control', '--policies', folder.path, '--etcd', url.origin, '--name', name],
   ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0', '--actor', 'ann'],
 ];
 
-async function start(name: string): Promise<Replica> {
-  const started = startFlyball(words(name));
+async function start(name: string, given = words(name)): Promise<Replica> {
+  const started = startFlyball(given);
   running.push(started);
   const said = await started.said('/metrics\n');
   const [, address = '', health = ''] = /sidecars on (\S+), metrics on (\S+)\/metrics/.exec(said) ?? [];
@@ -109,6 +109,37 @@ describe('replicas of the control plane', () => {
     replica.process.kill('SIGTERM');
     expect((await replica.finished).code).toBe(0);
   });
+
+  it('end on a signal when etcd is gone', async () => {
+    const own = await startEtcd();
+    onTestFinished(() => own.stop());
+    const replica = await start('only', words('only', own));
+    await until(
+      () => replica.view(),
+      ({ shards }) => shards.filter(({ state }) => state === 'serving').length === 64,
+    );
+    await own.kill();
+    replica.process.kill('SIGTERM');
+    expect((await replica.finished).code).toBe(0);
+  });
+
+  it('keep to their prefix, as audit and backup do', async () => {
+    const below = (prefix: string): string[] => ['--etcd', etcd.url.origin, '--etcd-prefix', prefix];
+    const audit = async (prefix: string) => (await flyball(['audit', 'list', ...below(prefix)])).out;
+    const replica = await start('apart', [...words('apart'), '--etcd-prefix', '/apart/']);
+    await until(
+      () => replica.view(),
+      ({ policies }) => policies !== undefined,
+    );
+    const files = createFolder();
+    onTestFinished(() => files.remove());
+    const file = files.pathOf('backup');
+    expect(await flyball(['backup', 'save', file, ...below('/apart/')])).toMatchObject({ code: 0 });
+    expect(await audit('/moved/')).not.toContain('ann');
+    await flyball(['backup', 'restore', file, '--spent-percent', '0', ...below('/moved/')]);
+    expect(await audit('/moved/')).toMatch(/ann.*restored/s);
+    expect(await audit('/apart/')).not.toContain('restored');
+  });
 });
 
 describe('the page of flyball control', () => {
@@ -170,6 +201,7 @@ it.each([
     ['control', '--policies', '.', '--policies', 'a,b', '--etcd', 'http://127.0.0.1:1'],
     '--policies a,b cannot be read',
   ],
+  [['control', '--etcd-prefix', '/flyball/staging/'], 'is not a prefix'],
   [['control', 'policies/'], 'unexpected argument "policies/"'],
   [['control', '--policies', '.', '--etcd', 'http://127.0.0.1:1', '--listen', '0.0.0.0:0'], '--tls-cert'],
   [

@@ -101,6 +101,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /pod flyball\/flyball-etcd: it does not start: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
   ],
   [
+    'etcd-foreign',
+    { replicas: [replicaOf({ store: 'foreign', storeProblem: 'etcd belongs to another installation' })] },
+    /deployment flyball\/flyball: etcd belongs to another installation.*--set etcd\.prefix=\/NAME\//,
+  ],
+  [
     'etcd-forgets',
     {
       statefulSets: [
@@ -413,6 +418,22 @@ describe('the doctor', () => {
     const webhookConfigurations = [webhooksOf('a-trial'), webhooksOf('flyball')];
     const [first] = diagnose({ ...HEALTHY, deployments, webhookConfigurations });
     expect(first).toMatchObject({ check: 'installed-twice', fix: 'helm uninstall flyball -n a-trial' });
+  });
+
+  it.each([
+    ['cannot be pulled', { state: { waiting: { reason: 'ImagePullBackOff' } } }, ['image-not-pulled']],
+    ['does not start', {}, []],
+  ])('offers no upgrade of sidecars to an image that %s in the operators', (_, status, checks) => {
+    const image = 'flyball.dev/flyball:typo';
+    const started = { name: 'operator', image, imageID: '', restartCount: 0, ready: false, ...status };
+    const next: PodResource = {
+      metadata: { ...OPERATOR.metadata, name: 'flyball-next' },
+      spec: { containers: [{ name: 'operator', image }] },
+      status: { phase: 'Pending', containerStatuses: [started] },
+    };
+    const deployments = [operatorOf('flyball', 2, { FLYBALL_SIDECAR_IMAGE: image })];
+    const found = diagnose({ ...HEALTHY, deployments, pods: [...HEALTHY.pods, next] });
+    expect(found.map(({ check }) => check)).toEqual(checks);
   });
 
   it('believes no Deployment that only has the labels of an operator', () => {

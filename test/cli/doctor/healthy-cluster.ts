@@ -33,13 +33,14 @@ export function operatorOf(
   replicas = 2,
   variables: Readonly<Record<string, string>> = {},
 ): WorkloadResource {
-  const env = Object.entries({ FLYBALL_SIDECAR_IMAGE: IMAGE, ...variables }).map(([name, value]) => ({
+  const image = variables.FLYBALL_SIDECAR_IMAGE ?? IMAGE;
+  const env = Object.entries({ FLYBALL_SIDECAR_IMAGE: image, ...variables }).map(([name, value]) => ({
     name,
     value,
   }));
   return {
     metadata: { name: 'flyball', namespace, labels: labelsOf('operator') },
-    spec: { replicas, template: { spec: { containers: [{ name: 'operator', image: IMAGE, env }] } } },
+    spec: { replicas, template: { spec: { containers: [{ name: 'operator', image, env }] } } },
   };
 }
 
@@ -153,6 +154,7 @@ export const HEALTHY: ClusterSnapshot = {
 /** A replica that answers. */
 export function replicaOf({
   store,
+  storeProblem,
   endsMs = NOW_MS + 5 * DAY_MS,
   distrust,
   missing = [],
@@ -160,6 +162,7 @@ export function replicaOf({
   followsLabels = true,
 }: {
   readonly store: ControlView['store'];
+  readonly storeProblem?: string;
   readonly endsMs?: number;
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
@@ -171,6 +174,7 @@ export function replicaOf({
     pod: 'flyball/flyball-operator',
     control: {
       store,
+      storeProblem,
       missing,
       replica: 'flyball-operator',
       replicas: [{ name: 'flyball-operator' }],

@@ -25,7 +25,13 @@ type EtcdSettings = Parameters<typeof toEtcdAddress>[0];
 
 function byFiles(settings: Partial<EtcdSettings>): EtcdAddress {
   const none = { etcd: undefined, etcdCa: undefined, etcdCert: undefined, etcdKey: undefined };
-  const address = toEtcdAddress({ ...none, etcdUser: undefined, etcdPassword: undefined, ...settings });
+  const address = toEtcdAddress({
+    ...none,
+    etcdPrefix: KEY_PREFIX,
+    etcdUser: undefined,
+    etcdPassword: undefined,
+    ...settings,
+  });
   if (address === undefined) throw new Error('the test names no etcd');
   return address;
 }

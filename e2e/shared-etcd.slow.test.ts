@@ -1,0 +1,36 @@
+// The chart is installed on an etcd that another control plane uses.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { VERSION } from '../scripts/release/version.ts';
+import { Doctor } from './doctor.ts';
+import { Installation } from './installation.ts';
+
+const CHART = new URL('../helm/flyball', import.meta.url).pathname;
+
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-shared-etcd');
+  const values = ['--set', 'replicas=1,etcd.endpoints={http://etcd.shared.svc:2379}'];
+  await flyball.apply('shared-etcd.yaml', (text) => text.replace('VERSION', VERSION));
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/first', '-n', 'shared', '--timeout=3m');
+  const where = ['--namespace', 'flyball', '--create-namespace'];
+  await flyball.cluster.run('helm', ['install', 'flyball', CHART, ...where, ...values]);
+}, 600_000);
+
+afterAll(() => flyball?.cluster.stop(), 120_000);
+
+it('the second installation is refused, and works after the fix of the doctor', {
+  timeout: 600_000,
+}, async () => {
+  const doctor = new Doctor(flyball.cluster);
+  expect((await doctor.named('etcd-foreign')).problem).toContain('another installation (flyball control)');
+  await doctor.fix('etcd-foreign', { placeholders: { NAME: 'second' } });
+  await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=3m');
+  await flyball.startAgents();
+  await flyball.apply('policy.yaml');
+  await flyball.waitFor('Enforced=True');
+  const record = await flyball.kubectl('flyball', 'audit', 'list');
+  expect(record).toContain('agents/code-review');
+  expect(record).not.toContain('first');
+});

@@ -1,0 +1,145 @@
+// Keeps two installations from using the same keys, where each would replace the policies of the other. The first one
+// writes its id into the store. Invariants:
+// - A replica reads, writes and watches nothing else until the store has the id of its own installation.
+// - A replica that has seen another id never uses the store again. A restore deletes the id while the owner is stopped,
+//   and a refused replica must not take the restored data.
+
+import type { Log } from '../../runtime/log.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import type {
+  Reading,
+  Store,
+  StoreChange,
+  StoreHealth,
+  StoreLease,
+  WriteCondition,
+  Written,
+} from '../store/store.ts';
+import { CLUSTER_PREFIX, INSTALLATION_KEY, readCluster } from './cluster-layout.ts';
+
+/** The replicas that may share keys. */
+export type Installation = {
+  /** The same at all of its replicas, and after an upgrade or a reinstall. Messages quote it. */
+  readonly id: string;
+  /** Earlier versions write no id. True if these running replicas may belong to this installation. */
+  mayInclude(replicas: readonly string[]): Promise<boolean>;
+};
+
+/** Replicas of `flyball control` have nothing in common but their etcd, so all of them are one installation. */
+export const STANDALONE: Installation = { id: 'flyball control', mayInclude: async () => true };
+
+/** The interval of checks. An emptied etcd gets the id again within this time. */
+const CHECK_MS = 2_000;
+
+const FIX =
+  'give this one its own --etcd-prefix (in the chart: etcd.prefix), or see docs/kubernetes/production.md#share-an-etcd';
+
+/** A store that only one installation can use. While it is refused, every call rejects with UNAVAILABLE. */
+export class InstallationStore implements Store {
+  readonly #store: Store;
+  readonly #installation: Installation;
+  readonly #log: Log;
+  readonly #timer: NodeJS.Timeout;
+  /** Starts the watches that wait for the first successful check. */
+  readonly #waiting = new Set<() => void>();
+  #state: 'unchecked' | 'open' | 'closed' = 'unchecked';
+  /** Why this replica is refused. */
+  #problem: string | undefined;
+  #checking: Promise<void> | undefined;
+
+  /** Checks from construction until `close`, which also closes `store`. */
+  constructor(store: Store, installation: Installation, log: Log) {
+    this.#store = store;
+    this.#installation = installation;
+    this.#log = log;
+    const check = (): void =>
+      void this.#check().catch((error: unknown) => log.debug('the owner of etcd is not known', { error }));
+    this.#timer = setInterval(check, CHECK_MS).unref();
+    check();
+  }
+
+  get health(): StoreHealth {
+    return this.#problem === undefined ? this.#store.health : { kind: 'foreign', problem: this.#problem };
+  }
+
+  read(prefix: string): Promise<Reading> {
+    return this.#whenOpen(() => this.#store.read(prefix));
+  }
+
+  write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Promise<Written> {
+    return this.#whenOpen(() => this.#store.write(conditions, changes));
+  }
+
+  lease(ttlMs: number, lost: () => void): Promise<StoreLease> {
+    return this.#whenOpen(() => this.#store.lease(ttlMs, lost));
+  }
+
+  watch(prefix: string, changed: (reading: Reading) => void): () => void {
+    if (this.#state === 'open') return this.#store.watch(prefix, changed);
+    let stop = (): void => void this.#waiting.delete(start);
+    const start = (): void => {
+      stop = this.#store.watch(prefix, changed);
+    };
+    this.#waiting.add(start);
+    return () => stop();
+  }
+
+  close(): Promise<void> {
+    this.#state = 'closed';
+    clearInterval(this.#timer);
+    return this.#store.close();
+  }
+
+  async #whenOpen<Result>(call: () => Promise<Result>): Promise<Result> {
+    if (this.#state === 'unchecked') await this.#check();
+    if (this.#state === 'open') return call();
+    throw new Problem('UNAVAILABLE', this.#problem ?? 'the store is closed');
+  }
+
+  /** Concurrent callers share one check. */
+  #check(): Promise<void> {
+    this.#checking ??= this.#verify().finally(() => {
+      this.#checking = undefined;
+    });
+    return this.#checking;
+  }
+
+  async #verify(): Promise<void> {
+    const [entry] = (await this.#store.read(INSTALLATION_KEY)).entries;
+    if (entry === undefined) return this.#claim();
+    if (entry.value === this.#installation.id) return this.#open();
+    this.#refuse(entry.value);
+    await this.close();
+  }
+
+  async #claim(): Promise<void> {
+    if (this.#state === 'unchecked') {
+      const replicas = [...readCluster(await this.#store.read(CLUSTER_PREFIX)).members.keys()];
+      // Checks continue, because a replica of this installation stays listed for seconds after it was killed.
+      if (replicas.length > 0 && !(await this.#installation.mayInclude(replicas)))
+        return this.#refuse(`replica ${replicas[0]}`);
+    }
+    const key = INSTALLATION_KEY;
+    const written = await this.#store
+      .write([{ kind: 'absent', key }], [{ kind: 'put', key, value: this.#installation.id }])
+      .catch((error: unknown) => {
+        // Nobody can write to a full etcd, and its policies and stops must still be read. A later check writes the id.
+        if (toProblem(error).code !== 'EXHAUSTED') throw error;
+      });
+    return written?.kind === 'conflict' ? this.#verify() : this.#open();
+  }
+
+  #open(): void {
+    if (this.#state !== 'unchecked') return;
+    this.#state = 'open';
+    this.#problem = undefined;
+    for (const start of this.#waiting) start();
+    this.#waiting.clear();
+  }
+
+  #refuse(owner: string): void {
+    const problem = `etcd belongs to another installation (${owner}): ${FIX}`;
+    if (problem !== this.#problem) this.#log.error('this replica is refused', { problem });
+    this.#problem = problem;
+  }
+}

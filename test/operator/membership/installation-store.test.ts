@@ -1,0 +1,97 @@
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { INSTALLATION_KEY, memberKey } from '../../../operator/membership/cluster-layout.ts';
+import { InstallationStore } from '../../../operator/membership/installation-store.ts';
+import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
+import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const KEY = `${KEY_PREFIX}a`;
+
+let keys: MemoryKeys;
+let logged: unknown[];
+
+beforeEach(() => {
+  [keys, logged] = [new MemoryKeys(), []];
+  vi.useFakeTimers();
+  return () => vi.useRealTimers();
+});
+
+/** A replica of the installation `id`, whose other replicas have names that begin with the id. */
+function open(id: string, change: Partial<Store> = {}): Store {
+  const store = new InstallationStore(
+    { ...createMemoryStore(createClock(), keys), ...change },
+    { id, mayInclude: async (replicas) => replicas.some((name) => name.startsWith(id)) },
+    { ...SILENT, error: (_, fields) => void logged.push(fields?.problem) },
+  );
+  onTestFinished(() => store.close());
+  return store;
+}
+
+const put = (store: Store, value: string) => store.write([], [{ kind: 'put', key: KEY, value }]);
+const stored = (key: string) => keys.read(key).entries[0]?.value;
+const remove = (key: string) => keys.write([], [{ kind: 'delete', key }]);
+const wait = () => vi.advanceTimersByTimeAsync(10_000);
+
+describe('a store of one installation', () => {
+  it('serves all of its replicas, and refuses one that starts at the same time elsewhere', async () => {
+    const [first, other, peer] = [open('a'), open('b'), open('a')];
+    const seen: string[] = [];
+    other.watch(KEY, () => seen.push('other'));
+    peer.watch(KEY, () => seen.push('stopped'))();
+    peer.watch(KEY, () => seen.push('peer'));
+    await put(first, '1');
+    for (const call of [put(other, '2'), other.read(KEY), other.lease(5_000, () => undefined)])
+      await expect(call).rejects.toThrow('another installation (a): give this one its own --etcd-prefix');
+    await wait();
+    expect([stored(KEY), new Set(seen), logged.length]).toEqual(['1', new Set(['peer']), 1]);
+    expect([peer.health.kind, other.health.kind]).toEqual(['well', 'foreign']);
+  });
+
+  it('is not taken by a refused replica while its owner restores a backup', async () => {
+    const [owner, other] = [open('a'), open('b')];
+    await wait();
+    await owner.close();
+    remove(INSTALLATION_KEY);
+    await wait();
+    await expect(put(other, '2')).rejects.toThrow('another installation');
+    await put(open('a'), '1');
+  });
+
+  it('is claimed again when etcd was emptied, and given up if another was faster', async () => {
+    const store = open('a');
+    await put(store, '1');
+    remove(INSTALLATION_KEY);
+    await wait();
+    expect(stored(INSTALLATION_KEY)).toBe('a');
+    remove(INSTALLATION_KEY);
+    await put(open('b'), '2');
+    await wait();
+    await expect(put(store, '3')).rejects.toThrow('another installation (b)');
+  });
+
+  it('stays with the running replicas of an earlier version, which wrote no id', async () => {
+    keys.write([], [{ kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' }]);
+    await expect(put(open('b'), '2')).rejects.toThrow('another installation (replica a-old)');
+    await put(open('a'), '1');
+    expect(stored(INSTALLATION_KEY)).toBe('a');
+  });
+
+  it('is claimed once a killed replica of an earlier version is no longer listed', async () => {
+    keys.write([], [{ kind: 'put', key: memberKey('killed'), value: '{"address":"a:1"}' }]);
+    const store = open('a');
+    await wait();
+    remove(memberKey('killed'));
+    await wait();
+    expect([store.health.kind, stored(INSTALLATION_KEY)]).toEqual(['well', 'a']);
+  });
+
+  it('can be read while etcd is too full for the id, but not while etcd does not answer', async () => {
+    const failing = (code: 'EXHAUSTED' | 'UNAVAILABLE') => ({
+      write: () => Promise.reject(new Problem(code, code)),
+    });
+    await expect(open('a', failing('EXHAUSTED')).read(KEY)).resolves.toMatchObject({ entries: [] });
+    await expect(open('a', failing('UNAVAILABLE')).read(KEY)).rejects.toThrow('UNAVAILABLE');
+  });
+});
