@@ -93,7 +93,9 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     const { status } = JSON.parse(
       await flyball.kubectl('get', 'pod', 'old', '-n', 'agents', '-o', 'json'),
     ) as PodResource;
-    expect(status?.initContainerStatuses).toMatchObject([{ image: IMAGE, ready: true }]);
+    // The image has two tags here, and kubelet reports either.
+    const image = expect.stringContaining('flyball.dev/flyball:');
+    expect(status?.initContainerStatuses).toMatchObject([{ image, ready: true }]);
     expect(status?.containerStatuses).toMatchObject([{ restartCount: 0, ready: true }]);
     // The pod's fake sidecar is connected to no operator, which the doctor would report.
     await flyball.kubectl('delete', 'pod', 'old', '-n', 'agents');
