@@ -21,11 +21,12 @@ const WARM_UP_MS = 5_000;
 const CONNECTIONS = 4;
 const CALLS_EACH = 8;
 
-/** A concurrency limit, so that every call is reserved at the owner. */
+/** A concurrency limit has no shares under `Open`, so every call is reserved at the owner. */
 const POLICIES = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: bench}
 spec:
+  failureMode: Open
   limits:
   - {name: calls, unit: Concurrency, max: 1000000}
 `;

@@ -19,7 +19,7 @@ const WARM_UP_SECONDS = 5;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
 
-/** A sidecar decides a rate from its share. Under a concurrency limit, it reserves every call at the owner. */
+/** A sidecar decides a rate from its share. A concurrency limit has none under `Open`, so each call is reserved. */
 const RATE = 'unit: Requests, rates: [{limit: 100G, window: 1m}]';
 const SLOTS = 'unit: Concurrency, max: 1000000';
 
@@ -27,6 +27,7 @@ const policiesFor = (limit: string): string => `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: bench}
 spec:
+  failureMode: Open
   limits:
   - {name: calls, ${limit}}
 `;

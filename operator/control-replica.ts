@@ -234,13 +234,14 @@ export class ControlReplica implements ClaimUser {
   }
 
   #createShards(): OwnedShards {
-    const { store, clock, log, metrics, budgetShares } = this.#options;
+    const { store, clock, log, metrics, budgetShares, concurrencyShares } = this.#options;
     return new OwnedShards({
       store,
       clock,
       log,
       metrics,
       budgetShares,
+      concurrencyShares,
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),

@@ -77,6 +77,13 @@ export const CONTROL_SETTINGS = {
     default: 'by-use',
     doc: 'How much of a budget sidecars hold. by-use: each at most an hour of its own use, or five calls. large: together a quarter of what is left, which lasts longer in an outage and costs more when a sidecar is lost. Give all replicas the same value.',
   },
+  concurrencyShares: {
+    flag: '--concurrency-shares',
+    env: 'FLYBALL_CONCURRENCY_SHARES',
+    parser: oneOf(['on', 'off']),
+    default: 'on',
+    doc: 'Whether sidecars hold slots of concurrency limits, so that calls pass in an outage. off: every call is reserved at the owner. Give all replicas the same value.',
+  },
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
   ...PRICE_SETTINGS,

@@ -27,6 +27,8 @@ export type ControlReplicaOptions = {
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
   /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */
   readonly podLabels?: LabelSource | undefined;
+  /** Default: `on`. */
+  readonly concurrencyShares?: 'on' | 'off';
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;

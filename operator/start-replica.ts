@@ -50,7 +50,7 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'podLabe
 
 /** The settings that a replica uses. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
-  Pick<ControlReplicaOptions, 'budgetShares'> &
+  Pick<ControlReplicaOptions, 'budgetShares' | 'concurrencyShares'> &
   NoticeSettings &
   WebhookSettings &
   Partial<PriceSettings> & {

@@ -12,7 +12,14 @@ import {
   ShardReplySchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { readAmount, readWhole } from './field.ts';
-import { readEqualAllowance, readShare, toEqualAllowanceMessage, toShareMessage } from './share-message.ts';
+import {
+  readEqualAllowance,
+  readShare,
+  readSlotAnswer,
+  toEqualAllowanceMessage,
+  toShareMessage,
+  toSlotAnswerMessage,
+} from './share-message.ts';
 
 /** Encodes a reply. */
 export function toReplyMessage(reply: OwnerReply): ShardReply {
@@ -27,6 +34,8 @@ export function toReplyMessage(reply: OwnerReply): ShardReply {
     equalParts: reply.equalParts.map(toEqualAllowanceMessage),
     closed: reply.closed.map(BigInt),
     spreads: reply.spreads,
+    leasesSlots: reply.leasesSlots === true,
+    slotShares: reply.slotShares?.map(toSlotAnswerMessage) ?? [],
     holdsMs: reply.holdsMs ?? 0,
   });
 }
@@ -68,6 +77,8 @@ export function readReply(message: ShardReply): OwnerReply {
     equalParts: message.equalParts.map(readEqualAllowance),
     closed: message.closed.map((number) => readWhole('closed', number)),
     spreads: message.spreads,
+    ...(message.leasesSlots && { leasesSlots: true }),
+    ...(message.slotShares.length > 0 && { slotShares: message.slotShares.map(readSlotAnswer) }),
     ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),
   };
 }

@@ -53,8 +53,10 @@ import { readAmount, readList, readWhole } from './field.ts';
 import {
   readEqualAllowanceReport,
   readShareReport,
+  readSlotReport,
   toEqualAllowanceReportMessage,
   toShareReportMessage,
+  toSlotReportMessage,
 } from './share-message.ts';
 
 /** The largest message from a sidecar. Every report within REPORT_BOUNDS fits. */
@@ -81,6 +83,7 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
     equalParts: report.equalParts.map(toEqualAllowanceReportMessage),
+    slotShares: report.slotShares?.map(toSlotReportMessage) ?? [],
     leaving: report.leaving,
     toldRunning: report.toldRunning,
     revision: BigInt(report.revision),
@@ -198,6 +201,9 @@ export function readReport(message: ShardReport): SidecarReport {
     equalParts: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalParts).map(
       readEqualAllowanceReport,
     ),
+    ...(message.slotShares.length > 0 && {
+      slotShares: readList('slot_shares', message.slotShares, REPORT_BOUNDS.slotShares).map(readSlotReport),
+    }),
     leaving: message.leaving,
     toldRunning: message.toldRunning,
     revision: readWhole('revision', message.revision),

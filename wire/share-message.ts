@@ -1,11 +1,14 @@
 // Converts the reports and answers about shares and allowances to and from their protobuf messages.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
-import type {
-  EqualAllowanceAnswer,
-  EqualAllowanceReport,
-  ShareAnswer,
-  ShareReport,
+import {
+  type EqualAllowanceAnswer,
+  type EqualAllowanceReport,
+  MOST_SLOTS,
+  type ShareAnswer,
+  type ShareReport,
+  type SlotAnswer,
+  type SlotReport,
 } from '../core/lease/protocol/share-messages.ts';
 import type {
   EqualPart,
@@ -116,6 +119,49 @@ export function readShare(message: Share): ShareAnswer {
     turnMs: readWhole('shares.turn_ms', message.turnMs),
     periodEndMs: readWhole('shares.period_end_ms', message.periodEndMs),
   };
+}
+
+/** Encodes a sidecar's report of a share of slots. */
+export function toSlotReportMessage(report: SlotReport): MessageInitShape<typeof ShareReportSchema> {
+  const { of } = report;
+  return {
+    bucket: BigInt(report.bucket),
+    ...(of && { call: { ...of.call, rules: [of.rule] } }),
+    seq: BigInt(report.seq),
+    acked: BigInt(report.acked),
+    leasedTotal: BigInt(report.leasedTotal),
+    returned: BigInt(report.returned),
+    level: BigInt(report.level),
+    largest: report.largest,
+    over: report.isOver,
+  };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readSlotReport(message: ReportMessage): SlotReport {
+  const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
+  const held = leasedTotal - returned;
+  if (level < 0 || level > held || held > MOST_SLOTS)
+    throw new Problem('INVALID', `slot_shares needs 0 <= level <= leased_total - returned <= ${MOST_SLOTS}`);
+  return { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver };
+}
+
+/** Encodes an owner's answer about a share of slots. */
+export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof ShareSchema> {
+  return {
+    bucket: BigInt(answer.bucket),
+    number: BigInt(answer.number),
+    asOf: BigInt(answer.asOf),
+    leasedTotal: BigInt(answer.leasedTotal),
+    share: BigInt(answer.share),
+    elsewhere: BigInt(answer.elsewhere),
+  };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readSlotAnswer(message: Share): SlotAnswer {
+  const { bucket, number, asOf, leasedTotal, share, elsewhere } = readShare(message);
+  return { bucket, number, asOf, leasedTotal, share, elsewhere };
 }
 
 /** Encodes a sidecar's report of its equal allowance. */

@@ -95,6 +95,13 @@ export abstract class LeaseRows extends BudgetRows {
     if (part.milliPerS === 0) this.put(slot, FRACTION, 0);
   }
 
+  /** Makes a gauge hold this sidecar's idle slots of a limit of `max`. A new share has none, and no open reservation. */
+  setSlotShare(slot: Slot, max: number): void {
+    if (!this.shares.has(slot)) this.put(slot, LEVEL, 0);
+    this.shares.add(slot);
+    this.put(slot, CAPACITY, max);
+  }
+
   /** Says how fast the owner will lease more to this share. Announced waits are computed from that. */
   expect(slot: Slot, expected: ExpectedUnits): void {
     this.#expected.set(slot, expected);

@@ -102,6 +102,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
       isAwaited: (slot) => this.#queue.isPinned(slot),
+      freed: (slot, nowMs) => {
+        if (this.#queue.isPinned(slot)) this.#queue.tryAll(nowMs);
+      },
       touch: (slot) => this.durable?.touch([slot]),
       isUnsaved: (slot) => this.durable?.isUnsaved([slot]) === true,
     });
@@ -440,7 +443,11 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     for (const at of shared) {
       const level = remaining.get((rules[at] as LimitRule).id);
       const slot = slots[at] as number;
-      if (level !== undefined && !this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
+      if (level === undefined) continue;
+      if (!this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
+      // Unlike the share of a rate, leased slots get no answer with each grant.
+      else if (this.#buckets.isGauge(slot))
+        this.standings.setElsewhere(slot, level - this.#buckets.levelOf(slot));
     }
   }
 

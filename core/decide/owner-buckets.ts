@@ -8,6 +8,8 @@ import type { LimitTables } from './shared-buckets.ts';
 export type DeciderTables = LimitTables & {
   /** True if calls are held on this bucket. */
   isAwaited(slot: Slot): boolean;
+  /** The bucket has got units back, so the calls that are held on it may fit. */
+  freed(slot: Slot, nowMs: number): void;
   /** Marks the bucket as charged. See `DurableUse.touch`. */
   touch(slot: Slot): void;
   isUnsaved(slot: Slot): boolean;

@@ -9,7 +9,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: The control plane of Flyball cannot reach etcd
-      description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied until etcd is back. Check the pods of etcd and their volumes.
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied until etcd is back. Check the pods of etcd and their volumes.
       runbook_url: docs/help/runbook.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # If no replica runs, there is no series to sum.
@@ -18,7 +18,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: '{{ $value }} of 64 shards of the shared limits have no owner'
-      description: Sidecars use their fallback allowances for rates, and their shares of budgets. Calls under strict windows, sessions and concurrency are denied. Check the pods of the control plane.
+      description: Sidecars use their fallback allowances for rates, and their shares of budgets and concurrency limits. Calls under strict windows and sessions are denied. Check the pods of the control plane.
       runbook_url: docs/help/runbook.md#flyballshardswithoutowner
   - alert: FlyballSidecarsWithoutOwner
     expr: count(count by (instance) (flyball_ownerless_limits)) > 0

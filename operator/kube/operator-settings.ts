@@ -9,7 +9,7 @@ import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
-const { name, listen, advertise, health, budgetShares } = CONTROL_SETTINGS;
+const { name, listen, advertise, health, budgetShares, concurrencyShares } = CONTROL_SETTINGS;
 
 export const OPERATOR_SETTINGS = {
   name,
@@ -49,13 +49,14 @@ export const OPERATOR_SETTINGS = {
     doc: 'Prices and user keys, which every sidecar is sent: the values below `sidecar` of the chart, as a JSON object of texts.',
   },
   budgetShares,
+  concurrencyShares,
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
   ...PRICE_SETTINGS,
 } as const satisfies SettingsTable;
 
-type ReplicaKeys = 'sidecarSettings' | 'pricesUrl' | 'budgetShares';
+type ReplicaKeys = 'sidecarSettings' | 'pricesUrl' | 'budgetShares' | 'concurrencyShares';
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,

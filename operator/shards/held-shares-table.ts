@@ -1,10 +1,10 @@
-// Saves what sidecars hold of one shard's budgets, in etcd at /flyball/v1/budgets/shares/SHARD. No limit depends on it:
-// shares are saved as used. It lets the next owner name what is lost with a sidecar that never reports to it.
+// Saves what sidecars hold of one shard's budgets and concurrency limits, in etcd at /flyball/v1/budgets/shares/SHARD.
+// For a sidecar that never reports to it, the next owner sets the slots aside, and names what is lost of budgets.
 
 import { isWhole } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, listOf } from '../../core/common/plain-value.ts';
-import type { HeldShare } from '../../core/lease/owner/held-share.ts';
+import { type HeldShare, isOfSlots } from '../../core/lease/owner/held-share.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
@@ -14,6 +14,8 @@ export const HELD_SHARES_PREFIX = `${KEY_PREFIX}v1/budgets/shares/`;
 
 /** The pause between two writes. It is longer after a large one, because etcd keeps earlier values for a while. */
 const LEAST_PAUSE_MS = 5_000;
+/** The same while leases wait for the write. */
+const URGENT_PAUSE_MS = 500;
 const BYTES_PER_MS = 5;
 
 const MAX_BYTES = MAX_WRITE_BYTES / 2;
@@ -25,7 +27,7 @@ export class HeldSharesTable {
   readonly #key: string;
   /** The value in the store; undefined while that is unknown. */
   #saved: string | undefined;
-  #dueMs = 0;
+  #last = { atMs: Number.NEGATIVE_INFINITY, bytes: 0 };
 
   constructor(store: Store, ownership: Ownership) {
     this.#store = store;
@@ -36,40 +38,46 @@ export class HeldSharesTable {
   /** What the last owner saved, without invalid entries. Rejects with the Problems of the store. */
   async load(): Promise<HeldShare[]> {
     const [entry] = (await this.#store.read(this.#key)).entries;
-    this.#saved = entry?.value ?? toValue([]);
+    this.#saved = entry?.value ?? toValue([]).value;
     return listOf(parseJsonMap(this.#saved).shares).flatMap((data) => parseHeldShare(data) ?? []);
   }
 
-  isDue(nowMs: number): boolean {
-    return nowMs >= this.#dueMs;
+  isDue(isUrgent: boolean, nowMs: number): boolean {
+    const { atMs, bytes } = this.#last;
+    return nowMs >= atMs + Math.max(isUrgent ? URGENT_PAUSE_MS : LEAST_PAUSE_MS, bytes / BYTES_PER_MS);
   }
 
-  /** Writes nothing if nothing has changed, or another replica owns the shard. Rejects as `load`. */
-  async save(shares: readonly HeldShare[], nowMs: number): Promise<void> {
-    const value = toValue(shares);
-    this.#dueMs = nowMs + Math.max(LEAST_PAUSE_MS, value.length / BYTES_PER_MS);
-    if (value === this.#saved) return;
+  /**
+   * Resolves to the shares that the store now has; undefined if another replica owns the shard. Writes nothing if
+   * nothing has changed. Rejects as `load`.
+   */
+  async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[] | undefined> {
+    const { value, fitting } = toValue(shares);
+    this.#last = { atMs: nowMs, bytes: value.length };
+    if (value === this.#saved) return fitting;
     this.#saved = undefined;
     const { shard, epoch } = this.#ownership;
-    await this.#store.write(
+    const written = await this.#store.write(
       [{ kind: 'unchanged', key: claimKey(shard), modRevision: epoch }],
       [{ kind: 'put', key: this.#key, value }],
     );
+    if (written.kind === 'conflict') return undefined;
     this.#saved = value;
+    return fitting;
   }
 }
 
-/** If not all shares fit into one write, the largest ones. */
-function toValue(shares: readonly HeldShare[]): string {
-  const texts: string[] = [];
+/** If not all shares fit into one write: slots in the order given, because a limit depends on them, then the largest. */
+function toValue(shares: readonly HeldShare[]): { readonly value: string; readonly fitting: HeldShare[] } {
+  const budgets = shares.filter((share) => !isOfSlots(share)).sort((a, b) => b.units - a.units);
+  const fitting: HeldShare[] = [];
   let bytes = 0;
-  for (const share of shares.toSorted((a, b) => b.units - a.units)) {
-    const text = JSON.stringify(share);
-    bytes += Buffer.byteLength(text);
+  for (const share of [...shares.filter(isOfSlots), ...budgets]) {
+    bytes += Buffer.byteLength(JSON.stringify(share));
     if (bytes > MAX_BYTES) break;
-    texts.push(text);
+    fitting.push(share);
   }
-  return `{"shares":[${texts.join()}]}`;
+  return { value: JSON.stringify({ shares: fitting }), fitting };
 }
 
 function parseHeldShare(data: unknown): HeldShare | undefined {

@@ -9,6 +9,7 @@ import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { BudgetShares } from '../../core/lease/owner/share-size.ts';
+import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
@@ -28,6 +29,7 @@ export type OwnedShardOptions = Ownership & {
   /** True if the owner may lease shares, because every replica supports them. */
   readonly supportsShares: boolean;
   readonly budgetShares: BudgetShares | undefined;
+  readonly concurrencyShares: OwnerStart['concurrencyShares'];
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'useWrites'>;
@@ -69,6 +71,7 @@ export class OwnedShard {
   #owner: ShardOwner | undefined;
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
+  #savingHeldShares: Promise<void> | undefined;
   #waker: NodeJS.Timeout | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
@@ -181,7 +184,7 @@ export class OwnedShard {
   async release(): Promise<void> {
     const owner = this.#owner;
     this.abandon();
-    await this.#saving;
+    await Promise.all([this.#saving, this.#savingHeldShares]);
     await pause(Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
@@ -193,7 +196,7 @@ export class OwnedShard {
     const handover = owner.handover(nowMs);
     if (exact !== undefined) await this.#use.saveLast(exact);
     if (handover !== undefined) await this.#use.handOver(handover);
-    await this.#heldShares.save(owner.heldShares, nowMs);
+    await this.#heldShares.save(owner.takeHeldShares(nowMs), nowMs);
   }
 
   /** Stops at once without saving, because another replica may own the shard. */
@@ -206,7 +209,8 @@ export class OwnedShard {
   async #load(): Promise<void> {
     const { clock, findSidecars, shard, epoch, supportsShares, budgetShares, bucketsElsewhere } =
       this.#options;
-    const settings = { supportsShares, budgetShares, bucketsElsewhere };
+    const { concurrencyShares } = this.#options;
+    const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
         const [use, expected, heldShares] = await Promise.all([
@@ -245,7 +249,7 @@ export class OwnedShard {
     if (this.#mayGrant) {
       this.#saving ??= this.#save(owner, owner.takeDueUse());
       this.#answer(owner);
-      this.#saveHeldShares(owner);
+      this.#savingHeldShares ??= this.#saveHeldShares(owner);
     }
     this.#passOnLost();
     clearTimeout(this.#waker);
@@ -272,13 +276,19 @@ export class OwnedShard {
     if (lost.length > 0) this.#options.onLost(lost);
   }
 
-  #saveHeldShares(owner: ShardOwner): void {
+  /** Undefined if no write is due. */
+  #saveHeldShares(owner: ShardOwner): Promise<void> | undefined {
     const { clock, log, shard } = this.#options;
     const nowMs = clock.nowMs();
-    if (!this.#heldShares.isDue(nowMs)) return;
-    this.#heldShares
-      .save(owner.heldShares, nowMs)
-      .catch((error: unknown) => log.debug('the shares of budgets were not saved', { shard, error }));
+    if (!this.#heldShares.isDue(owner.isHeldSharesDue, nowMs)) return undefined;
+    return this.#heldShares
+      .save(owner.takeHeldShares(nowMs), nowMs)
+      .then((saved) => saved && owner.heldSharesSaved(saved, clock.nowMs()))
+      .catch((error: unknown) => log.debug('the shares of sidecars were not saved', { shard, error }))
+      .finally(() => {
+        this.#savingHeldShares = undefined;
+        this.#flushSoon();
+      });
   }
 
   #wake(owner: ShardOwner): void {

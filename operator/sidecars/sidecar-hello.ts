@@ -65,9 +65,12 @@ export function readHello(
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,
-  { asks, leases, shares, equalParts }: SidecarReport,
+  { asks, leases, shares, slotShares = [], equalParts }: SidecarReport,
 ): void {
-  const held = [...leases.flatMap(({ before }) => before ?? []), ...shares.flatMap(({ of }) => of ?? [])];
+  const held = [
+    ...leases.flatMap(({ before }) => before ?? []),
+    ...[...shares, ...slotShares].flatMap(({ of }) => of ?? []),
+  ];
   const foreign = [...asks, ...held].find(({ call }) => call.tenant !== namespace || call.pod !== name)?.call;
   if (foreign !== undefined)
     throw new Problem(

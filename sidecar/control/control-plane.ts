@@ -217,10 +217,9 @@ export class ControlPlane {
 
   /** The active limits whose owner is unavailable. */
   get #ownerless(): readonly OwnerlessLimit[] {
-    return this.#owners.ownerless(this.#governor?.views.rules ?? []).map((rule) => {
-      const hasShares = this.#sharesOf(shardOf(rule))?.isOn === true;
-      return { rule, effect: effectWithoutOwner(rule, hasShares) };
-    });
+    return this.#owners
+      .ownerless(this.#governor?.views.rules ?? [])
+      .map((rule) => ({ rule, effect: effectWithoutOwner(rule, this.#sharesOf(shardOf(rule))) }));
   }
 
   get #revision(): number {

@@ -303,11 +303,16 @@ function* exceededLimits(story: Story): Generator<Violation> {
     );
   const direct = story.passes.filter((pass) => !pass.isInAnswer && !isAnnounced(pass));
   for (const [index, { trip, moment }] of direct.entries()) {
-    if (story.has(['control-lost'], 0, moment.at)) return;
+    // A sidecar without an owner may exceed a rate by a call, but runs only as many calls at once as it has slots.
+    const hadOutage = story.has(['control-lost'], 0, moment.at);
+    const isOpen = story
+      .rules(0, moment.at)
+      .some((rules) => enforced(rules).some(({ failureMode }) => failureMode === 'Open'));
+    const holds = ({ max }: Limit) => !hadOutage || (max !== undefined && !isOpen);
     const passes = direct.slice(0, index + 1);
     const hasBatch = passes.some((pass) => nounOf(pass.trip.call) === 'batch');
     for (const [name, limit] of story.rules(moment.at).flatMap((rules) => [...limitsOf(rules)]))
-      if (isExceeded(story, passes, name, limit))
+      if (holds(limit) && isExceeded(story, passes, name, limit))
         yield found(`limit-exceeded${hasBatch ? '-with-batch' : ''}`, trip, `${name} at ${moment.atMs} ms`);
   }
 }

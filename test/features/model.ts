@@ -27,6 +27,7 @@ export type ToolRule = { tools: string[]; when?: string };
 
 /** The fields of a policy that the judge reads. A scenario has others too. */
 export type Spec = {
+  failureMode?: string;
   selector?: { matchLabels?: { app: string } };
   mode?: string;
   limits?: Limit[];

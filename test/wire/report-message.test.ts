@@ -5,6 +5,7 @@ import { createModelCost, createRequestCost, PROMPT } from '../../core/call/cost
 import {
   REPORT_BOUNDS,
   SENT_TOP_UPS,
+  SENT_TOP_UPS_BESIDE_SLOTS,
   type SidecarReport,
   textLengthOf,
 } from '../../core/lease/protocol/reserve-messages.ts';
@@ -56,7 +57,10 @@ describe('a report', () => {
     expect(ends[0]?.used).toEqual([...used, 500, 520]);
   });
 
-  it('fits one message when it is full', () => {
+  it.each([
+    [0, SENT_TOP_UPS],
+    [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_BESIDE_SLOTS],
+  ])('fits one message when it is full, with %i shares of slots', (slots, topUps) => {
     const id = 'ü'.repeat(256);
     const names = {
       tenant: id,
@@ -77,12 +81,23 @@ describe('a report', () => {
     const longest = { ...ask, call: { ...ask.call, ...names }, cost };
     const of = { rule: 'x'.repeat(640), call: longest.call };
     const most = Math.min(REPORT_BOUNDS.asks, Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)));
+    const slotShares = Array.from({ length: slots }, (_, at) => ({
+      of: at * textLengthOf(longest) < REPORT_BOUNDS.slotText ? of : undefined,
+      bucket: 1e15,
+      seq: 1e15,
+      acked: 1e15,
+      leasedTotal: 1e15,
+      returned: 1e15 - 4_096,
+      level: 4_096,
+      largest: 1e15,
+      isOver: true,
+    }));
     const full = {
       ...sample,
       decided: Array(REPORT_BOUNDS.decided).fill(1e15),
       asks: Array(most).fill(longest),
       ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
-      topUps: Array(SENT_TOP_UPS).fill({ id: 1e15, usedSoFar: vector, held: vector }),
+      topUps: Array(topUps).fill({ id: 1e15, usedSoFar: vector, held: vector }),
       leases: [],
       equalParts: Array(REPORT_BOUNDS.equalParts).fill({
         rule: of.rule,
@@ -115,6 +130,7 @@ describe('a report', () => {
         isOver: true,
         persists: true,
       })),
+      ...(slots > 0 && { slotShares }),
     };
     const value = toReportMessage(full);
     const bytes = toBinary(
@@ -151,6 +167,9 @@ describe('a report', () => {
     ['revision', { revision: -1n }],
     ['decided', { decided: [0n] }],
     ['decided', { decided: Array(REPORT_BOUNDS.decided + 1).fill(1n) }],
+    ['slot_shares', { slotShares: Array(REPORT_BOUNDS.slotShares + 1).fill({}) }],
+    ['slot_shares', { slotShares: [{ leasedTotal: 5_000n }] }],
+    ['slot_shares', { slotShares: [{ leasedTotal: 3n, returned: 2n, level: 2n }] }],
     ['asks', { asks: Array(REPORT_BOUNDS.asks + 1).fill(ask) }],
     ['ends', { ends: Array(1_000_000).fill({ id: 1n }) }],
     ['asks.id', { asks: [{ ...ask, id: 0n }] }],

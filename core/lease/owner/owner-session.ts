@@ -89,7 +89,7 @@ export class OwnerSession {
    * newest report, or undefined while they are not saved.
    */
   takeReply(
-    from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads'>,
+    from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads' | 'leasesSlots'>,
     findShares: (sidecar: string) => ShareAnswers | undefined,
   ): OwnerReply | undefined {
     if (this.#unsavedEnds.size === 0) this.#pending.delete(this);

@@ -17,6 +17,7 @@ import type { OwnerSession } from './owner-session.ts';
 import type { ReserveGrants } from './reserve-grants.ts';
 import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
 import type { CallAtOwner, ShardShares, Sidecars } from './shard-shares.ts';
+import type { SlotLeases } from './slot-leases.ts';
 import type { Takeover } from './takeover.ts';
 
 /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
@@ -33,6 +34,7 @@ export type ReserveHandlerContext = {
   readonly decider: Decider;
   readonly grants: ReserveGrants;
   readonly shares: ShardShares;
+  readonly slots: SlotLeases;
   readonly takeover: Takeover;
   readonly sessions: ReadonlyMap<string, OwnerSession>;
   readonly weightOf: Sidecars['weightOf'];
@@ -43,6 +45,7 @@ export class ReserveHandler {
   readonly #decider: Decider;
   readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
+  readonly #slots: SlotLeases;
   readonly #takeover: Takeover;
   readonly #sessions: ReserveHandlerContext['sessions'];
   readonly #weightOf: ReserveHandlerContext['weightOf'];
@@ -57,10 +60,11 @@ export class ReserveHandler {
   /** The revision of the active policies; -1 before the first. */
   #revision = -1;
 
-  constructor({ decider, grants, shares, takeover, sessions, weightOf }: ReserveHandlerContext) {
+  constructor({ decider, grants, shares, slots, takeover, sessions, weightOf }: ReserveHandlerContext) {
     this.#decider = decider;
     this.#grants = grants;
     this.#shares = shares;
+    this.#slots = slots;
     this.#takeover = takeover;
     this.#sessions = sessions;
     this.#weightOf = weightOf;
@@ -226,7 +230,8 @@ export class ReserveHandler {
   /** The decision; undefined while the request waits for recalled units, or for missing sidecars to report. */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
-    const { forOthers, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
+    const { forOthers, isUnknown, ...outlook } = this.#shares.beforeRequest(requested, nowMs);
+    const comesByMs = Math.max(outlook.comesByMs, this.#slots.beforeRequest(requested, nowMs));
     const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
     const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
     if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);

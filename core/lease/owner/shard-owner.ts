@@ -1,5 +1,5 @@
 // The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here. It passes
-// reserve requests to `ReserveHandler`, and reports about shares to `ShardShares`. Invariants:
+// reserve requests to `ReserveHandler`, and reports about shares to `ShardShares` and `SlotLeases`. Invariants:
 // - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
 // - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
 
@@ -11,12 +11,14 @@ import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { highestIn, NORMAL, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
 import type { KeyStanding } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
-import { type HeldShare, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
+import type { ShareAnswers } from '../protocol/share-messages.ts';
+import { type HeldShare, isOfSlots, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
 import type { RequestCount } from './reserve-requests.ts';
 import { type LeasedShare, ShardShares } from './shard-shares.ts';
+import { SlotLeases } from './slot-leases.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
 /** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
@@ -42,9 +44,11 @@ export class ShardOwner {
   readonly #decider: Decider;
   readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
+  readonly #slots: SlotLeases;
   readonly #handler: ReserveHandler;
   /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
   readonly #supportsShares: boolean;
+  readonly #leasesSlots: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #pending: PendingSessions = new Set();
   readonly #takeover: Takeover;
@@ -67,17 +71,15 @@ export class ShardOwner {
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
-    for (const share of start.heldShares ?? [])
-      if (start.expected.has(share.sidecar))
-        this.#inherited.set(share.sidecar, [...(this.#inherited.get(share.sidecar) ?? []), share]);
+    const notify = (sidecar: string): void => this.#sessions.get(sidecar)?.sendShares();
+    this.#slots = new SlotLeases(this.#decider.ownerBuckets, this.#takeover, notify);
+    for (const share of start.heldShares ?? []) if (start.expected.has(share.sidecar)) this.#inherit(share);
     this.#supportsShares = start.supportsShares === true;
+    this.#leasesSlots = this.#supportsShares && start.concurrencyShares !== 'off';
     this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
       this.#takeover,
-      {
-        notify: (sidecar) => this.#sessions.get(sidecar)?.sendShares(),
-        weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
-      },
+      { notify, weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule) },
       nowMs,
     );
     this.#grants = new ReserveGrants(this.#decider, this.#shares);
@@ -85,6 +87,7 @@ export class ShardOwner {
       decider: this.#decider,
       grants: this.#grants,
       shares: this.#shares,
+      slots: this.#slots,
       takeover: this.#takeover,
       sessions: this.#sessions,
       weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
@@ -113,7 +116,7 @@ export class ShardOwner {
     return [...this.#sessions].map(([sidecar, { requests, lastSeenMs }]) => ({
       sidecar,
       silentMs: nowMs - lastSeenMs,
-      counts: requests.counts,
+      counts: withRunning(requests.counts, this.#slots.runningOf(sidecar)),
     }));
   }
 
@@ -123,9 +126,23 @@ export class ShardOwner {
     return this.#shares.holdings(silentMs, nowMs);
   }
 
-  /** What sidecars hold of budgets. With it, the next owner knows what is lost if one of them never reports. */
-  get heldShares(): readonly HeldShare[] {
-    return [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
+  /** True if leases of slots wait for `takeHeldShares` and its write. */
+  get isHeldSharesDue(): boolean {
+    return this.#slots.isSaveDue;
+  }
+
+  /**
+   * What sidecars hold of slots and budgets, to save now, one write at a time. With it, the next owner knows what is in
+   * use or lost if one of them never reports.
+   */
+  takeHeldShares(nowMs: number): readonly HeldShare[] {
+    const budgets = [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
+    return [...this.#slots.beginSave(nowMs), ...budgets];
+  }
+
+  /** Call this after that write has succeeded, with the entries that it had room for. */
+  heldSharesSaved(shares: readonly HeldShare[], nowMs: number): void {
+    this.#slots.saved(shares, nowMs);
   }
 
   /** The revision of the active policies; -1 before the first. */
@@ -141,6 +158,7 @@ export class ShardOwner {
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
+    this.#slots.apply(nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -161,8 +179,10 @@ export class ShardOwner {
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
-    const isCounted =
-      this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
+    const { equalParts, shares, slotShares = [] } = report;
+    const knowsRules = this.#revision >= report.revision;
+    const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
+    if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
     if (this.#supportsShares && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.take(sidecar, session, report, nowMs);
@@ -170,6 +190,7 @@ export class ShardOwner {
     // Returned units go to waiting calls first.
     this.#handler.decideWaiting(nowMs);
     this.#shares.grantLeases(sidecar, nowMs);
+    this.#slots.grantLeases(sidecar, nowMs);
     this.#answer(nowMs);
   }
 
@@ -183,6 +204,7 @@ export class ShardOwner {
   /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
     const lost = this.#shares.gone(sidecar, death, nowMs);
+    this.#slots.gone(sidecar, nowMs);
     const inherited = this.#inherited.get(sidecar) ?? [];
     this.#lost.push(...lost, ...inherited.filter((share) => !isResumed(share, death)));
     this.#markReported(sidecar, nowMs);
@@ -249,6 +271,7 @@ export class ShardOwner {
       this.#decider.sweep(nowMs);
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
+    if (nowMs >= this.#slots.nextSweepMs) this.#slots.sweep(nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -256,6 +279,7 @@ export class ShardOwner {
   get nextWakeMs(): number {
     return Math.min(
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
+      this.#slots.nextSweepMs,
       this.#handler.nextRetryMs(this.#wokenAtMs),
     );
   }
@@ -263,10 +287,15 @@ export class ShardOwner {
   /** Takes the replies to send now, by sidecar. Each is returned once. */
   takeReplies(nowMs: number): ReadonlyMap<string, OwnerReply> {
     const replies = new Map<string, OwnerReply>();
-    const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#supportsShares };
+    const from = {
+      shard: this.#shard,
+      epoch: this.#epoch,
+      spreads: this.#supportsShares,
+      ...(this.#leasesSlots && { leasesSlots: true as const }),
+    };
     // Iterate over a copy: sessions that must keep waiting add themselves again.
     for (const session of [...this.#pending]) {
-      const reply = session.takeReply(from, (sidecar) => this.#shares.takeAnswers(sidecar, nowMs));
+      const reply = session.takeReply(from, (sidecar) => this.#takeAnswers(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
     }
     return replies;
@@ -302,6 +331,18 @@ export class ShardOwner {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
+  }
+
+  #inherit(share: HeldShare): void {
+    if (isOfSlots(share)) this.#slots.inherit(share);
+    else this.#inherited.set(share.sidecar, [...(this.#inherited.get(share.sidecar) ?? []), share]);
+  }
+
+  #takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
+    const answers = this.#shares.takeAnswers(sidecar, nowMs);
+    if (answers === undefined) return undefined;
+    const slotShares = this.#slots.takeAnswers(sidecar);
+    return slotShares.length === 0 ? answers : { ...answers, slotShares };
   }
 
   #takeShares(sidecar: string, report: SidecarReport, nowMs: number): void {
@@ -342,6 +383,7 @@ export class ShardOwner {
   /** Marks the sidecar as no longer missing. If it was the last, releases what was set aside and returns true. */
   #markReported(sidecar: string, nowMs: number): boolean {
     this.#inherited.delete(sidecar);
+    this.#slots.markReported(sidecar, nowMs);
     const isLast = this.#takeover.markReported(sidecar);
     if (isLast) this.#shares.allReported(nowMs);
     if (isLast) this.#decider.idle.isInDoubt = false;
@@ -357,6 +399,19 @@ export class ShardOwner {
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
   }
+}
+
+/** Adds the calls that run on leased slots to those that were granted. */
+function withRunning(
+  granted: ReadonlyMap<string, RequestCount>,
+  leased: readonly (readonly [rule: string, running: number])[],
+): ReadonlyMap<string, RequestCount> {
+  const counts = new Map(granted);
+  for (const [rule, more] of leased) {
+    const { running = 0, waiting = 0 } = counts.get(rule) ?? {};
+    counts.set(rule, { running: running + more, waiting });
+  }
+  return counts;
 }
 
 // Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify it.

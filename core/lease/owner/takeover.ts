@@ -26,7 +26,9 @@ export type OwnerStart = {
   readonly supportsShares?: boolean;
   /** How shares of budgets are sized. Default: `by-use`. */
   readonly budgetShares?: BudgetShares | undefined;
-  /** What sidecars held of budgets when an earlier owner last saved that. */
+  /** Whether slots of concurrency limits are leased too. Default: `on`. */
+  readonly concurrencyShares?: 'on' | 'off' | undefined;
+  /** What sidecars held of budgets and slots when an earlier owner last saved that. */
   readonly heldShares?: readonly HeldShare[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];

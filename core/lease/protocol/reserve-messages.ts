@@ -50,8 +50,8 @@ export type ReserveTopUp = {
 
 /**
  * The most entries of each kind in one report. `text` bounds the characters of all reserve requests, if there are
- * several. The rest goes into the next report at once. Shares and their bucket names (`shareText`) always fit one
- * report.
+ * several. The rest goes into the next report at once. Shares and their bucket names (`shareText`, `slotText`)
+ * always fit one report.
  */
 export const REPORT_BOUNDS = {
   decided: 5_000,
@@ -62,10 +62,14 @@ export const REPORT_BOUNDS = {
   equalParts: 64,
   text: 65_536,
   shareText: 32_768,
+  slotShares: 64,
+  slotText: 16_384,
 } as const;
 
 /** The most top-ups that a sidecar sends in one report. Owners accept more, but the report must not get too large. */
 export const SENT_TOP_UPS = 500;
+/** The same in a report that has shares of slots, which need the room. */
+export const SENT_TOP_UPS_BESIDE_SLOTS = 250;
 
 /** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
@@ -160,6 +164,8 @@ export type OwnerReply = ShareAnswers & {
   readonly session: number;
   /** True if the owner leases shares. */
   readonly spreads: boolean;
+  /** Set if it leases shares of concurrency limits too. The same in all replies of one epoch. */
+  readonly leasesSlots?: true;
   /**
    * The newest report that the owner had received. 0 means that the owner rejected the report: the sidecar must adopt
    * `epoch` and `session`, and report again.

@@ -17,6 +17,12 @@ export const SLACK = 1.1;
 /** A disconnected sidecar is forgotten after this time. Until its first answer, a sidecar reports it as `silentMs`. */
 export const LONGEST_OUTAGE_MS = 86_400_000;
 
+/** A share of a concurrency limit is reported at least this often. */
+export const SLOT_HEARTBEAT_MS = 10_000;
+
+/** The largest share of a concurrency limit. */
+export const MOST_SLOTS = 4_096;
+
 /** Identifies a bucket by a rule and a call that uses the bucket. */
 export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
 
@@ -111,10 +117,27 @@ export type ShareAnswer = AllowanceAnswer & {
   readonly turnMs: number;
 };
 
+/**
+ * A report of a share of a concurrency limit. The sidecar holds `leasedTotal - returned` slots, of which `level` are
+ * idle. `largest` is the most calls that it has wanted to run on them at once. Such a share does not expire.
+ */
+export type SlotReport = Pick<
+  ShareReport,
+  'bucket' | 'of' | 'seq' | 'acked' | 'leasedTotal' | 'returned' | 'level' | 'largest' | 'isOver'
+>;
+
+/** The answer to a `SlotReport`. With `number` 0 the owner does not count the share, so no call may start on it. */
+export type SlotAnswer = Pick<
+  ShareAnswer,
+  'bucket' | 'number' | 'asOf' | 'leasedTotal' | 'share' | 'elsewhere'
+>;
+
 /** The fields of a report that are about shares. */
 export type ShareReports = {
   readonly equalParts: readonly EqualAllowanceReport[];
   readonly shares: readonly ShareReport[];
+  /** Left out if there are none. */
+  readonly slotShares?: readonly SlotReport[];
 };
 
 /** The fields of a reply that are about shares. */
@@ -123,6 +146,8 @@ export type ShareAnswers = {
   readonly shares: readonly ShareAnswer[];
   /** Numbers of the shares whose closing the owner acknowledges. */
   readonly closed: readonly number[];
+  /** Left out if there are none. */
+  readonly slotShares?: readonly SlotAnswer[];
 };
 
 /** For a reply that has nothing about shares. */

@@ -13,6 +13,10 @@ export const MOST_GOOD_MS = 10_000;
 /** An answer to an idle sidecar is valid this long. */
 export const IDLE_GOOD_MS = 30_000;
 
+/** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
+export const FORGET_MS = 86_400_000;
+export const CROWDED_FORGET_MS = 120_000;
+
 /** A rate or a budget. */
 export type SharedLimit = {
   /** The capacity of the whole bucket, in units. */
@@ -31,12 +35,17 @@ export type SharedLimit = {
 };
 
 /**
- * Can the rule be leased as shares? Rates and budgets can. Strict windows, sessions, sums of arguments, concurrency,
- * budgets with a pace and limits in Shadow mode are always reserved at the owner.
+ * Can units of the rule be leased as shares? Those of rates and budgets can. Strict windows, sessions, sums of arguments,
+ * budgets with a pace and limits in Shadow mode are always reserved at the owner. For concurrency, see below.
  */
 export function isLeasable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
   const isAtOwner = unit === 'ArgumentSum' || headStartPercent !== undefined;
   return !shadow && !isAtOwner && shape.side === undefined && shape.windowMs > 0;
+}
+
+/** Is it a concurrency limit whose slots can be leased? Under `Open` a sidecar needs none to outlast an outage. */
+export function hasLeasableSlots({ shape, shadow, failureMode }: LimitRule): boolean {
+  return shape.windowMs === 0 && shape.capacity >= 2 && !shadow && failureMode !== 'Open';
 }
 
 /** Derives the numbers of a rule that can be leased. */

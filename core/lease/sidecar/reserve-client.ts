@@ -2,7 +2,7 @@
 // - Each request and its end take effect once, even if messages are lost or the owner changes.
 // - A grant is used within GRANT_MS after the report that it answers was sent, or not at all.
 
-import { type CallCost, NOTHING } from '../../call/cost.ts';
+import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
 import { GRANT_MS, LEASE_MS } from '../protocol/clocks.ts';
 import {
@@ -14,9 +14,11 @@ import {
   type ReserveRequest,
   type ReserveTopUp,
   SENT_TOP_UPS,
+  SENT_TOP_UPS_BESIDE_SLOTS,
   type SidecarReport,
   textLengthOf,
 } from '../protocol/reserve-messages.ts';
+import type { BucketOfCall } from '../protocol/share-messages.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 
@@ -160,7 +162,7 @@ export class ReserveClient {
     this.#shares?.setOwnerLeases(reply.spreads, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
-      this.#adopt(reply);
+      this.#adopt(reply, nowMs);
       return [];
     }
     for (const id of reply.ended) this.#ends.delete(id);
@@ -175,11 +177,10 @@ export class ReserveClient {
     for (const [seq, sentMs] of this.#sentMs) if (sentMs + LEASE_MS <= nowMs) this.#sentMs.delete(seq);
     this.#sentMs.set(this.#seq, nowMs);
     this.#lastReportMs = nowMs;
-    const topUps = [...this.#topUps.values()].slice(0, SENT_TOP_UPS);
-    for (const { id } of topUps) this.#topUps.delete(id);
+    const { equalParts = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
+    const topUps = this.#takeTopUps(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
-    const { equalParts = [], shares = [] } = this.#shares?.takeReports(nowMs) ?? {};
     // Before the first reply it is unknown whether the owner leases shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
@@ -201,10 +202,18 @@ export class ReserveClient {
       leases: [],
       equalParts,
       shares,
+      ...(slotShares && { slotShares }),
       // Requests for calls that were already running are sent first.
       toldRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving: this.#isLeaving,
     };
+  }
+
+  #takeTopUps(hasSlotShares: boolean): ReserveTopUp[] {
+    const most = hasSlotShares ? SENT_TOP_UPS_BESIDE_SLOTS : SENT_TOP_UPS;
+    const topUps = [...this.#topUps.values()].slice(0, most);
+    for (const { id } of topUps) this.#topUps.delete(id);
+    return topUps;
   }
 
   /** The requests that are due, as far as their texts fit one report. */
@@ -307,7 +316,7 @@ export class ReserveClient {
    * Switches to a new owner or session, which knows none of the requests. What calls had reserved stays charged. The
    * new owner gets the concurrency slots that they hold, and what they use beyond their reservations.
    */
-  #adopt({ epoch, session }: OwnerReply): void {
+  #adopt({ epoch, session, leasesSlots }: OwnerReply, nowMs: number): void {
     this.#epoch = epoch;
     this.#session = session;
     this.#decidedDueMs = DUE;
@@ -316,12 +325,22 @@ export class ReserveClient {
     const ends = [...this.#ends.values()];
     for (const known of [this.#open, this.#byNumber, this.#waiting, this.#ends, this.#topUps, this.#sentMs])
       known.clear();
+    this.#shares?.slots.adopt(leasesSlots ? undefined : (of) => this.#reportRunning(of, nowMs));
     const over = ends.map((end) => ({ ...end.open, over: end.over }));
     const known = [...over, ...opens].map((open) => ({ ...open, charged: chargedOf(open) }));
     known.sort((a, b) => Number(b.charged !== undefined) - Number(a.charged !== undefined));
     for (const open of known)
       if (open.over === undefined || hasMore(open.over, open.charged))
         this.#add(open, open.charged !== undefined);
+  }
+
+  /** See `ReportRunning`. */
+  #reportRunning({ rule, call }: BucketOfCall, nowMs: number): () => void {
+    const id = this.#nextId++;
+    const cost = createRequestCost();
+    const wanted: Wanted = { rules: [rule], call, cost, metering: 'complete', maxHoldMs: 0, callerHash: 0 };
+    this.#add({ id, wanted, sinceMs: nowMs, charged: createCostVector(), over: undefined }, true);
+    return () => this.end(id, undefined);
   }
 }
 

@@ -12,16 +12,16 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
+import { CROWDED_FORGET_MS, FORGET_MS } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { callFor, type SavedShare, type Self } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
+import { SlotHolder } from './slot-holder.ts';
+import type { SlotShare } from './slot-share.ts';
 
 /** `tick` should be called this often. */
 export const TICK_MS = 50;
 
-/** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
-const FORGET_MS = 86_400_000;
-const CROWDED_FORGET_MS = 120_000;
 /** The retry interval for the last report of a closed share. */
 const REPEAT_MS = 1_000;
 const SWEEP_MS = 10_000;
@@ -39,12 +39,15 @@ export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
   readonly keys: Pick<KeyTable, 'slotOf'>;
   /** By slot. */
   readonly shares: (Share | undefined)[];
+  readonly slotShares: Map<Slot, SlotShare>;
 };
 
 /** A call, and its bucket under a rule. */
 type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call };
 
 export class ShareHolder {
+  /** The shares of concurrency limits. */
+  readonly slots: SlotHolder;
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** By rule. */
@@ -83,6 +86,7 @@ export class ShareHolder {
       },
       saveNow: (nowMs) => this.#write(nowMs),
     };
+    this.slots = new SlotHolder({ ...this.#context, slotShares: tables.slotShares });
   }
 
   /** Must a report be sent now? */
@@ -137,11 +141,12 @@ export class ShareHolder {
 
   /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
   localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
-    if (!this.#limits.has(rule.id)) return Number.POSITIVE_INFINITY;
+    if (!this.#limits.has(rule.id) && !this.slots.holds(rule)) return Number.POSITIVE_INFINITY;
     const slot = this.#tables.keys.slotOf(rule, call, nowMs);
+    const units = unitsOf(rule, cost);
+    if (this.#tables.slotShares.get(slot)?.isLocal(units, nowMs)) return nowMs;
     const known = this.#tables.shares[slot];
     const share = known ?? this.open({ rule, slot, call }, true, nowMs);
-    const units = unitsOf(rule, cost);
     if (known === undefined) share?.count(units, nowMs);
     return share?.localAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
   }
@@ -162,6 +167,7 @@ export class ShareHolder {
 
   /** Call this every TICK_MS. */
   tick(nowMs: number): void {
+    this.slots.tick(nowMs);
     if (!this.#isOn) return;
     this.#checkDue(nowMs);
     if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
@@ -179,7 +185,9 @@ export class ShareHolder {
     for (const share of this.#shares.values())
       if (share.isDue(true, nowMs)) shares.push(share.report(!this.#isInDoubt, nowMs));
     const due = this.#isOn ? this.#equalAllowances.filter(({ held }) => held.isDue(true, nowMs)) : [];
+    const slotShares = this.slots.takeReports(nowMs);
     const reports = {
+      ...(slotShares.length > 0 && { slotShares }),
       equalParts: due.map((equal) => equal.report(nowMs)),
       shares: [...this.#takeClosing(shares, nowMs), ...shares],
     };
@@ -189,7 +197,8 @@ export class ShareHolder {
     return reports;
   }
 
-  take({ equalParts, shares, closed }: ShareAnswers, nowMs: number): void {
+  take({ equalParts, shares, closed, slotShares = [] }: ShareAnswers, nowMs: number): void {
+    this.slots.take(slotShares, nowMs);
     for (const number of closed) this.#closing.delete(number);
     for (const answer of shares) this.#shares.get(answer.bucket)?.take(answer, nowMs);
     for (const answer of equalParts) {

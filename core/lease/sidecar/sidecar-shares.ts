@@ -5,12 +5,12 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
-import { isLeasable } from '../protocol/shared-limit.ts';
+import { hasLeasableSlots, isLeasable } from '../protocol/shared-limit.ts';
 import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 
 /** The shares of all shards. */
 export class SidecarShares implements SharedBuckets {
-  readonly #tables: HolderTables;
+  readonly #tables: HolderTables & LimitTables;
   readonly #holders = new Map<number, ShareHolder>();
   /** By active rule that can be leased. */
   readonly #byRule = new Map<LimitRule, ShareHolder>();
@@ -18,7 +18,7 @@ export class SidecarShares implements SharedBuckets {
   readonly #levels: number[] = [];
 
   constructor(tables: LimitTables) {
-    this.#tables = { ...tables, shares: [] };
+    this.#tables = { ...tables, shares: [], slotShares: new Map() };
   }
 
   /** The holder of the shares in this shard. */
@@ -29,18 +29,24 @@ export class SidecarShares implements SharedBuckets {
   }
 
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const leasable = rules.filter((rule) => rule.shared && rule.isDelegated !== true && isLeasable(rule));
+    const own = rules.filter((rule) => rule.shared && rule.isDelegated !== true);
+    const leasable = own.filter((rule) => isLeasable(rule) || hasLeasableSlots(rule));
     this.#byRule.clear();
     for (const rule of leasable) this.#byRule.set(rule, this.of(shardOf(rule)));
-    for (const holder of this.#holders.values())
-      holder.apply(
-        leasable.filter((rule) => this.#byRule.get(rule) === holder),
-        nowMs,
-      );
+    for (const holder of this.#holders.values()) {
+      const ofShard = leasable.filter((rule) => this.#byRule.get(rule) === holder);
+      holder.apply(ofShard.filter(isLeasable), nowMs);
+      holder.slots.apply(ofShard.filter(hasLeasableSlots));
+    }
   }
 
   /** Opens a share of the bucket if there is none yet. */
   isLocal(rule: LimitRule, slot: Slot, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
+    if (rule.shape.windowMs === 0) {
+      // Keys that share an overflow bucket here may have buckets of their own at the owner.
+      const holder = this.#tables.keys.isOverflow(slot) ? undefined : this.#byRule.get(rule);
+      return holder?.slots.isLocal({ rule, slot, call }, unitsOf(rule, cost), nowMs) === true;
+    }
     const share =
       this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
     if (share === undefined) return false;
@@ -51,6 +57,7 @@ export class SidecarShares implements SharedBuckets {
 
   takeOver(slot: Slot, nowMs: number): void {
     this.#tables.shares[slot]?.takeOver(nowMs);
+    this.#tables.slotShares.get(slot)?.close();
   }
 
   beforeSettling(slots: Int32Array, nowMs: number): void {
@@ -63,6 +70,7 @@ export class SidecarShares implements SharedBuckets {
       const share = this.#tables.shares[slots[at] as Slot];
       const unused = (share?.levelAt(nowMs) ?? 0) - (this.#levels[at] as number);
       if (unused > 0) share?.refund(unused, sinceMs);
+      this.#tables.slotShares.get(slots[at] as Slot)?.returnExcess();
     }
   }
 
@@ -77,6 +85,6 @@ export class SidecarShares implements SharedBuckets {
 
   /** Does this process have a share of the bucket, or want one? */
   isPinned(slot: Slot): boolean {
-    return this.#tables.shares[slot] !== undefined;
+    return this.#tables.shares[slot] !== undefined || this.#tables.slotShares.has(slot);
   }
 }

@@ -132,10 +132,10 @@ spec:
                     - Background
                 failureMode:
                   description: "What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed:
-                    each sidecar uses its fallback allowance of a rate and its share of a budget, and denies calls under
-                    other limits. Share: the same, but if little was used, a sidecar may go into debt for one call.
-                    Open: each sidecar enforces the whole limit by itself, so N sidecars together may use N times the
-                    limit. Budgets and restrictedTools are always Closed. Default: Share."
+                    each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit,
+                    and denies calls under other limits. Share: the same, but if little was used, a sidecar may go into
+                    debt for one call. Open: each sidecar enforces the whole limit by itself, so N sidecars together may
+                    use N times the limit. Budgets and restrictedTools are always Closed. Default: Share."
                   type: string
                   enum:
                     - Closed
@@ -1016,10 +1016,10 @@ spec:
                     - Background
                 failureMode:
                   description: "What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed:
-                    each sidecar uses its fallback allowance of a rate and its share of a budget, and denies calls under
-                    other limits. Share: the same, but if little was used, a sidecar may go into debt for one call.
-                    Open: each sidecar enforces the whole limit by itself, so N sidecars together may use N times the
-                    limit. Budgets and restrictedTools are always Closed. Default: Share."
+                    each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit,
+                    and denies calls under other limits. Share: the same, but if little was used, a sidecar may go into
+                    debt for one call. Open: each sidecar enforces the whole limit by itself, so N sidecars together may
+                    use N times the limit. Budgets and restrictedTools are always Closed. Default: Share."
                   type: string
                   enum:
                     - Closed

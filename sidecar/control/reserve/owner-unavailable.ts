@@ -5,19 +5,23 @@
 // always has `failureMode: Closed` (core/policy/plan.ts).
 
 import { isLeasable } from '../../../core/lease/protocol/shared-limit.ts';
+import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 
 /**
  * The effect of an unavailable owner on the calls under `rule`, as the metrics label it.
- * - `part`: this process uses its fallback allowance.
+ * - `part`: this process uses its fallback allowance, or its leased slots.
  * - `unshared`: this process enforces the whole limit by itself.
  * - `refused`: the calls are denied.
  *
- * `hasShares` is true if the owner leases shares.
+ * `shares` are those of the rule's shard.
  */
-export function effectWithoutOwner(rule: LimitRule, hasShares: boolean): 'part' | 'unshared' | 'refused' {
+export function effectWithoutOwner(
+  rule: LimitRule,
+  shares: ShareHolder | undefined,
+): 'part' | 'unshared' | 'refused' {
   if (mayEnforceAlone(rule)) return 'unshared';
-  return hasShares && isLeasable(rule) ? 'part' : 'refused';
+  return shares?.isOn === true && (isLeasable(rule) || shares.slots.holds(rule)) ? 'part' : 'refused';
 }
 
 /**

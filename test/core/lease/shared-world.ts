@@ -4,9 +4,15 @@ import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-ac
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
-import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
+import {
+  type HeldShare,
+  isOfSlots,
+  type LostShare,
+  type SidecarDeath,
+} from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
+import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
@@ -51,6 +57,7 @@ export type DecidedCall = {
   readonly used: number;
   readonly cameMs: number;
   readonly atMs: number;
+  readonly lastsMs: number;
   readonly reason: string;
   readonly denial?: Denial | undefined;
   readonly hasAsked: boolean;
@@ -73,6 +80,8 @@ export class SharedWorld {
   /** Sidecars whose messages are lost: those that they send, and those to them. */
   readonly mute = new Set<number>();
   readonly deaf = new Set<number>();
+  /** Sidecars of an earlier version, which do not know that slots can be leased. */
+  readonly old = new Set<number>();
   /** What owners have written off. */
   readonly lost: LostShare[] = [];
   reports = 0;
@@ -93,6 +102,8 @@ export class SharedWorld {
   #owner: ShardOwner | undefined;
   #handedOver: readonly UseRecord[] | undefined;
   #heldShares: readonly HeldShare[] = [];
+  #savedSlots: readonly HeldShare[] = [];
+  #isSavingSlots = false;
   #epoch = 0;
   #processes = 0;
   #busyUntilMs = 0;
@@ -138,7 +149,17 @@ export class SharedWorld {
       callerHash: () => hash,
     } as const;
     sidecar.call(request, ({ reason, denial, hasAsked, end }) => {
-      this.calls.push({ sidecar: at, user, used, cameMs, atMs: this.nowMs, reason, denial, hasAsked });
+      this.calls.push({
+        sidecar: at,
+        user,
+        used,
+        cameMs,
+        atMs: this.nowMs,
+        lastsMs,
+        reason,
+        denial,
+        hasAsked,
+      });
       if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
     });
   }
@@ -210,7 +231,8 @@ export class SharedWorld {
   }
 
   killOwner(): void {
-    this.#heldShares = this.#owner?.heldShares ?? this.#heldShares;
+    this.#heldShares =
+      this.#owner?.takeHeldShares(this.nowMs).filter((share) => !isOfSlots(share)) ?? this.#heldShares;
     this.#owner = undefined;
     for (const sidecar of this.sidecars) sidecar.disconnect();
   }
@@ -227,7 +249,7 @@ export class SharedWorld {
     const past = {
       saved: [...this.#saved.values()],
       handedOver: this.#handedOver,
-      heldShares: this.#heldShares,
+      heldShares: [...this.#heldShares, ...this.#savedSlots],
       expected: new Set(this.#register.keys()),
       ...more,
     };
@@ -298,13 +320,29 @@ export class SharedWorld {
     const due = owner.takeDueUse();
     this.#save(due);
     if (due !== undefined) owner.useSaved(due, this.nowMs);
-    for (const [instance, reply] of owner.takeReplies(this.nowMs)) {
-      const at = this.#register.get(instance) ?? -1;
-      const sidecar = this.sidecars[at];
-      if (sidecar?.instance === instance)
-        this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
-    }
+    if (owner.isHeldSharesDue && !this.#isSavingSlots) this.#saveSlots(owner);
+    for (const [instance, reply] of owner.takeReplies(this.nowMs)) this.#reply(instance, reply);
     this.#serveAt(due === undefined ? Math.max(this.nowMs + 1, owner.nextWakeMs) : this.nowMs + 1);
+  }
+
+  #reply(instance: string, { leasesSlots, ...known }: OwnerReply): void {
+    const at = this.#register.get(instance) ?? -1;
+    const reply = leasesSlots && !this.old.has(at) ? { ...known, leasesSlots } : known;
+    const sidecar = this.sidecars[at];
+    if (sidecar?.instance === instance)
+      this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
+  }
+
+  /** The write takes effect at once, and its result comes later. */
+  #saveSlots(owner: ShardOwner): void {
+    const shares = owner.takeHeldShares(this.nowMs);
+    this.#savedSlots = shares.filter(isOfSlots);
+    this.#isSavingSlots = true;
+    this.agenda.at(this.nowMs + 300, () => {
+      this.#isSavingSlots = false;
+      owner.heldSharesSaved(shares, this.nowMs);
+      this.#serveAt(this.nowMs);
+    });
   }
 
   #save(due: DueUse | undefined): void {

@@ -154,6 +154,7 @@ describe('a sidecar may not speak for another one', () => {
   const call = { ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' })), rules: [RULE] };
   it.each([
     ['a share of another pod', { shares: [{ call: { ...call, pod: 'other' } }] }],
+    ['slots of another namespace', { slotShares: [{ call: { ...call, rules: [foreign] } }] }],
     ['a share of another namespace', { shares: [{ call: { ...call, rules: [foreign] } }] }],
     ['an equal part of another namespace', { equalParts: [{ rule: foreign }] }],
   ])('in a report of %s', async (_what, said) => {

@@ -1,0 +1,177 @@
+// The leased slots of one concurrency limit and key, at its owner. See verify/slots.pml. Invariants:
+// - A slot is charged to the bucket from before it is leased until its sidecar has returned it or is dead.
+// - A sidecar is leased at most what is saved for it, so the next owner knows what to set aside.
+// - New leases keep the total within half of `max`, and none are made while calls lack slots.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { DeciderTables } from '../../decide/owner-buckets.ts';
+import type { BucketName } from '../../key/durable-use.ts';
+import {
+  MOST_SLOTS,
+  SLOT_HEARTBEAT_MS,
+  type SlotAnswer,
+  type SlotReport,
+} from '../protocol/share-messages.ts';
+import { hasLeasableSlots } from '../protocol/shared-limit.ts';
+
+/** A share is twice the most calls that its sidecar ran at once, or this. A lost sidecar blocks no more than that. */
+const LEAST_SLOTS = 8;
+/** The longest that a call waits for recalled slots. */
+const RECALL_MS = 1_000;
+/** Nothing is leased for this long after a call lacked a slot. The owner's queue orders the calls meanwhile. */
+const BUSY_MS = 5_000;
+/** A sidecar without a report for this long counts as disconnected. */
+const DISCONNECTED_MS = 3 * SLOT_HEARTBEAT_MS;
+
+/** One sidecar's share. */
+export type SlotAccount = {
+  readonly sidecar: string;
+  readonly bucket: SlotBucket;
+  /** The last report, and when it arrived. */
+  report: SlotReport;
+  reportedMs: number;
+  /** Totals since the share began. */
+  leasedTotal: number;
+  returned: number;
+  /** The slots that the sidecar may keep. */
+  share: number;
+  /** The saved state has at least this many slots for it. */
+  saved: number;
+  /** The number of the last answer. */
+  answered: number;
+  /** The slots that views show as free. */
+  idle: number;
+};
+
+export class SlotBucket {
+  /** The index of the bucket in its table. */
+  readonly slot: Slot;
+  readonly name: BucketName;
+  readonly accounts = new Set<SlotAccount>();
+  readonly #tables: DeciderTables;
+  /** Accounts whose share was lowered, with the number of the first answer that says so. */
+  readonly #unacknowledged = new Map<SlotAccount, number>();
+  #leased = 0;
+  #idle = 0;
+  #recalledMs = Number.NEGATIVE_INFINITY;
+  #busyUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(tables: DeciderTables, slot: Slot, name: BucketName) {
+    this.#tables = tables;
+    this.slot = slot;
+    this.name = name;
+  }
+
+  get isUnused(): boolean {
+    return this.accounts.size === 0 && this.#leased === 0;
+  }
+
+  /** Takes slots from the bucket, into debt if necessary. A negative number frees them. */
+  charge(slots: number, nowMs: number): void {
+    this.#leased += slots;
+    this.#tables.buckets.chargeMore(this.slot, slots);
+    if (slots < 0) this.#tables.freed(this.slot, nowMs);
+  }
+
+  /** Opens an account from the first report of a share. What it holds is from an earlier owner, who saved that. */
+  open(sidecar: string, report: SlotReport, nowMs: number): SlotAccount {
+    const { leasedTotal, returned } = report;
+    const held = leasedTotal - returned;
+    const totals = { leasedTotal, returned, share: held, saved: held, answered: 0, idle: 0 };
+    const account = { sidecar, bucket: this, report, reportedMs: nowMs, ...totals };
+    this.accounts.add(account);
+    this.charge(held, nowMs);
+    return account;
+  }
+
+  report(account: SlotAccount, report: SlotReport, nowMs: number): void {
+    const returned = Math.min(account.leasedTotal, Math.max(account.returned, report.returned));
+    this.charge(account.returned - returned, nowMs);
+    Object.assign(account, { report, reportedMs: nowMs, returned });
+    if (report.acked >= (this.#unacknowledged.get(account) ?? 0)) this.#unacknowledged.delete(account);
+    this.#countIdle(account, nowMs);
+  }
+
+  /** Frees all slots of a share that is closed, or whose sidecar is dead. */
+  close(account: SlotAccount, nowMs: number): void {
+    this.charge(-heldOf(account), nowMs);
+    account.returned = account.leasedTotal;
+    this.#countIdle(account, nowMs);
+    this.accounts.delete(account);
+    this.#unacknowledged.delete(account);
+  }
+
+  /** Records that a call lacks a slot. Returns true if that begins a recall: then `adjust` every account. */
+  recall(nowMs: number): boolean {
+    const isNew = nowMs >= this.#busyUntilMs;
+    if (isNew) this.#recalledMs = nowMs;
+    this.#busyUntilMs = nowMs + BUSY_MS;
+    return isNew;
+  }
+
+  /** Until when recalled slots may come back. */
+  get comesByMs(): number {
+    return this.#unacknowledged.size > 0 ? this.#recalledMs + RECALL_MS : Number.NEGATIVE_INFINITY;
+  }
+
+  /** The share that the sidecar should have. It is 0 unless `max` is at least twice the number of sidecars. */
+  targetOf({ report }: SlotAccount, nowMs: number): number {
+    const isBusy = nowMs < this.#busyUntilMs || this.#free < 0 || this.#tables.isAwaited(this.slot);
+    const equal = isBusy ? 0 : Math.floor(this.#half / this.accounts.size);
+    return Math.min(equal, Math.max(LEAST_SLOTS, 2 * report.largest), MOST_SLOTS);
+  }
+
+  /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs an answer. */
+  adjust(account: SlotAccount, mayLease: boolean, nowMs: number): boolean {
+    const isConnected = nowMs < account.reportedMs + DISCONNECTED_MS;
+    const before = account.share;
+    account.share = Math.min(this.targetOf(account, nowMs), account.saved);
+    if (account.share < before) this.#unacknowledged.set(account, account.answered + 1);
+    const room = this.#half - this.#leased;
+    // With less than `room` free, granted calls use over half of the limit, and a lease would soon be recalled.
+    const isLeasing = mayLease && isConnected && this.#free >= room;
+    const more = isLeasing ? Math.max(0, Math.min(room, account.share - heldOf(account))) : 0;
+    account.leasedTotal += more;
+    this.charge(more, nowMs);
+    this.#countIdle(account, nowMs);
+    return more > 0 || account.share !== before || (isConnected && this.#unacknowledged.has(account));
+  }
+
+  answer(account: SlotAccount): SlotAnswer {
+    account.answered += 1;
+    const { report, answered: number, leasedTotal, share, idle } = account;
+    const elsewhere = Math.max(0, this.#free + this.#idle - idle);
+    return { bucket: report.bucket, number, asOf: report.seq, leasedTotal, share, elsewhere };
+  }
+
+  get #free(): number {
+    return this.#tables.buckets.levelOf(this.slot);
+  }
+
+  /** The most that all shares hold together. Keys that share an overflow bucket get none. */
+  get #half(): number {
+    const { keys } = this.#tables;
+    const rule = keys.ruleOf(this.name.ruleId);
+    if (rule === undefined || !hasLeasableSlots(rule) || keys.isOverflow(this.slot)) return 0;
+    return Math.floor(rule.shape.capacity / 2);
+  }
+
+  /** Slots of a disconnected sidecar cannot be recalled, so they show as used. */
+  #countIdle(account: SlotAccount, nowMs: number): void {
+    const isConnected = nowMs < account.reportedMs + DISCONNECTED_MS;
+    const idle = isConnected ? Math.max(0, heldOf(account) - runningOf(account)) : 0;
+    this.#idle += idle - account.idle;
+    account.idle = idle;
+    this.#tables.standings.setElsewhere(this.slot, this.#idle);
+  }
+}
+
+/** The slots that the sidecar may have. */
+export function heldOf({ leasedTotal, returned }: SlotAccount): number {
+  return leasedTotal - returned;
+}
+
+/** The calls on the share, as last reported. */
+export function runningOf({ report: { leasedTotal, returned, level } }: SlotAccount): number {
+  return leasedTotal - returned - level;
+}

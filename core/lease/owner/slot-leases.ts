@@ -1,0 +1,234 @@
+// All shares of concurrency limits in one shard, at its owner. Routes reports to buckets, and tracks what is saved.
+// Invariant: what an earlier owner saved for a sidecar stays set aside, and saved, until it has reported or is dead.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import { bucketOfCall } from '../../budgets/budget-name.ts';
+import { chargeAtOf } from '../../chain/chain.ts';
+import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
+import type { BucketName } from '../../key/durable-use.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import { REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
+import type { SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
+import { toWholeCall } from '../protocol/shared-call.ts';
+import type { HeldShare } from './held-share.ts';
+import type { CallAtOwner } from './shard-shares.ts';
+import { heldOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
+import type { Takeover } from './takeover.ts';
+
+/** How often shares are adjusted, and recalls repeated. */
+const SWEEP_MS = 250;
+
+/** The shares of one sidecar, and the answers that are due to it. */
+type SidecarSlots = {
+  /** By the sidecar's number for the share. */
+  readonly accounts: Map<number, SlotAccount>;
+  readonly due: Set<SlotAccount>;
+  /** From its last report: shares that are closed, or whose limit does not exist here. */
+  uncounted: readonly SlotReport[];
+};
+
+/** Slots of a missing sidecar. `bucket` is undefined until their limit is active. */
+type SetAside = { readonly share: HeldShare; bucket: SlotBucket | undefined };
+
+export class SlotLeases {
+  /** True if a share cannot grow until `beginSave` has been called. */
+  isSaveDue = false;
+  readonly #ownerBuckets: OwnerBuckets;
+  readonly #takeover: Takeover;
+  readonly #notify: (sidecar: string) => void;
+  readonly #buckets = new Map<Slot, SlotBucket>();
+  readonly #sidecars = new Map<string, SidecarSlots>();
+  /** By sidecar. */
+  readonly #setAside = new Map<string, SetAside[]>();
+  /** The entries of the write that began last. */
+  #saving = new Map<HeldShare, SlotAccount>();
+  #sweptMs = Number.NEGATIVE_INFINITY;
+
+  /** `notify` schedules a reply with the sidecar's shares. */
+  constructor(buckets: OwnerBuckets, takeover: Takeover, notify: (sidecar: string) => void) {
+    this.#ownerBuckets = buckets;
+    this.#takeover = takeover;
+    this.#notify = notify;
+  }
+
+  get nextSweepMs(): number {
+    return this.#buckets.size === 0 ? Number.POSITIVE_INFINITY : this.#sweptMs + SWEEP_MS;
+  }
+
+  /** The calls that run on this sidecar's shares, with the id of their rule. */
+  runningOf(sidecar: string): (readonly [rule: string, running: number])[] {
+    const accounts = [...(this.#sidecars.get(sidecar)?.accounts.values() ?? [])];
+    return accounts.flatMap((account) =>
+      runningOf(account) > 0 ? [[account.bucket.name.ruleId, runningOf(account)] as const] : [],
+    );
+  }
+
+  /** Adds slots that an earlier owner saved for a sidecar that has not reported. Call it before `apply`. */
+  inherit(share: HeldShare): void {
+    const known = this.#setAside.get(share.sidecar) ?? [];
+    this.#setAside.set(share.sidecar, [...known, { share, bucket: undefined }]);
+  }
+
+  /** Call this after new rules have become active, before any request is decided. */
+  apply(nowMs: number): void {
+    const { keys } = this.#ownerBuckets.tables;
+    for (const entry of [...this.#setAside.values()].flat()) {
+      const { bucket: name, units } = entry.share;
+      const rule = entry.bucket === undefined ? this.#gaugeOf(name.ruleId) : undefined;
+      const slot = rule && keys.slotOfName(rule, name, nowMs);
+      if (slot === undefined) continue;
+      entry.bucket = this.#bucketAt(slot, name);
+      entry.bucket.charge(units, nowMs);
+    }
+    this.sweep(nowMs);
+  }
+
+  /** Applies a sidecar's reports. `knowsRules`: this owner's policies are at least as new as the sidecar's. */
+  report(sidecar: string, reports: readonly SlotReport[], knowsRules: boolean, nowMs: number): void {
+    if (reports.length === 0) return;
+    const own = this.#sidecars.get(sidecar) ?? { accounts: new Map(), due: new Set(), uncounted: [] };
+    this.#sidecars.set(sidecar, own);
+    for (const report of reports) {
+      const account = own.accounts.get(report.bucket) ?? this.#open(sidecar, own, report, nowMs);
+      if (account === undefined) continue;
+      account.bucket.report(account, report, nowMs);
+      if (report.isOver) this.#close(own, account, nowMs);
+      else own.due.add(account);
+    }
+    own.uncounted = reports.filter(
+      ({ bucket, isOver }) => isOver || (knowsRules && !own.accounts.has(bucket)),
+    );
+    this.#notify(sidecar);
+  }
+
+  /** Frees what was set aside for a sidecar that has reported all its shares, or is dead. */
+  markReported(sidecar: string, nowMs: number): void {
+    for (const { share, bucket } of this.#setAside.get(sidecar) ?? []) bucket?.charge(-share.units, nowMs);
+    this.#setAside.delete(sidecar);
+  }
+
+  /** Frees the slots of a sidecar that died or left. */
+  gone(sidecar: string, nowMs: number): void {
+    const own = this.#sidecars.get(sidecar);
+    if (own !== undefined) for (const account of own.accounts.values()) this.#close(own, account, nowMs);
+    this.#sidecars.delete(sidecar);
+  }
+
+  /** Recalls the shares of the buckets in which the request lacks a slot. Returns until when it waits for them. */
+  beforeRequest({ rules, call, cost }: CallAtOwner, nowMs: number): number {
+    if (this.#buckets.size === 0) return nowMs;
+    const { keys, buckets } = this.#ownerBuckets.tables;
+    let comesByMs = nowMs;
+    for (const rule of rules.flatMap((id) => this.#gaugeOf(id) ?? [])) {
+      const bucket = this.#buckets.get(keys.slotOf(rule, call, nowMs));
+      const units = cost[chargeAtOf(rule)] ?? 0;
+      if (bucket === undefined || units === 0 || units <= buckets.levelOf(bucket.slot)) continue;
+      if (bucket.recall(nowMs)) this.#adjust(bucket.accounts, nowMs);
+      comesByMs = Math.max(comesByMs, bucket.comesByMs);
+    }
+    return comesByMs;
+  }
+
+  /** Adjusts the shares that this sidecar has reported. Call it after the requests in its report are decided. */
+  grantLeases(sidecar: string, nowMs: number): void {
+    this.#adjust(this.#sidecars.get(sidecar)?.due ?? [], nowMs);
+  }
+
+  /** Takes the answers that are due to this sidecar. */
+  takeAnswers(sidecar: string): SlotAnswer[] {
+    const own = this.#sidecars.get(sidecar);
+    if (own === undefined) return [];
+    const answers = Array.from(own.due, (account) => account.bucket.answer(account));
+    answers.push(...own.uncounted.map(toNoSlots));
+    own.due.clear();
+    own.uncounted = [];
+    return answers;
+  }
+
+  /** Adjusts all shares, and forgets unused buckets. */
+  sweep(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const [slot, bucket] of this.#buckets) {
+      this.#adjust(bucket.accounts, nowMs);
+      if (!bucket.isUnused) continue;
+      this.#buckets.delete(slot);
+      this.#ownerBuckets.unpin(slot);
+    }
+  }
+
+  /** What each sidecar holds or is about to be leased. Slots that are held come first, in case not all fit the write. */
+  beginSave(nowMs: number): HeldShare[] {
+    this.isSaveDue = false;
+    this.#saving = new Map();
+    const accounts = [...this.#buckets.values()].flatMap((bucket) => [...bucket.accounts]);
+    for (const account of accounts.sort((a, b) => heldOf(b) - heldOf(a))) {
+      const { sidecar, bucket } = account;
+      const units = Math.max(heldOf(account), bucket.targetOf(account, nowMs));
+      // The write may take effect long before its result arrives.
+      account.saved = Math.min(account.saved, units);
+      if (units > 0)
+        this.#saving.set({ sidecar, bucket: bucket.name, units, periodEndMs: 0, persists: false }, account);
+    }
+    return [...[...this.#setAside.values()].flat().map(({ share }) => share), ...this.#saving.keys()];
+  }
+
+  /** The store now has these of the entries of the last `beginSave`. */
+  saved(shares: readonly HeldShare[], nowMs: number): void {
+    const written = new Set(shares);
+    for (const [share, account] of this.#saving) account.saved = written.has(share) ? share.units : 0;
+    this.#saving.clear();
+    this.sweep(nowMs);
+  }
+
+  #adjust(accounts: Iterable<SlotAccount>, nowMs: number): void {
+    for (const account of accounts) {
+      const { sidecar, bucket } = account;
+      this.isSaveDue ||= bucket.targetOf(account, nowMs) > account.saved;
+      if (!bucket.adjust(account, this.#mayLease(bucket, nowMs), nowMs)) continue;
+      this.#sidecars.get(sidecar)?.due.add(account);
+      this.#notify(sidecar);
+    }
+  }
+
+  /** A lease waits as long as a grant does, until a new owner knows the running calls. */
+  #mayLease({ name }: SlotBucket, nowMs: number): boolean {
+    const rule = this.#gaugeOf(name.ruleId);
+    if (rule === undefined || nowMs < this.#takeover.grantsFromMs) return false;
+    return !(this.#takeover.hasMissing && this.#takeover.isInDoubt(rule, nowMs));
+  }
+
+  #open(sidecar: string, own: SidecarSlots, report: SlotReport, nowMs: number): SlotAccount | undefined {
+    const { of, isOver } = report;
+    const rule = of && this.#gaugeOf(of.rule);
+    if (of === undefined || rule === undefined || isOver) return undefined;
+    if (own.accounts.size >= REPORT_BOUNDS.slotShares) return undefined;
+    const call = toWholeCall(of.call);
+    const slot = this.#ownerBuckets.tables.keys.slotOf(rule, call, nowMs);
+    const account = this.#bucketAt(slot, bucketOfCall(rule, call)).open(sidecar, report, nowMs);
+    own.accounts.set(report.bucket, account);
+    return account;
+  }
+
+  #close({ accounts, due }: SidecarSlots, account: SlotAccount, nowMs: number): void {
+    account.bucket.close(account, nowMs);
+    accounts.delete(account.report.bucket);
+    due.delete(account);
+  }
+
+  /** The active concurrency limit with this id. */
+  #gaugeOf(ruleId: string): LimitRule | undefined {
+    const rule = this.#ownerBuckets.tables.keys.ruleOf(ruleId);
+    return rule?.shape.windowMs === 0 ? rule : undefined;
+  }
+
+  #bucketAt(slot: Slot, name: BucketName): SlotBucket {
+    const bucket = this.#buckets.get(slot) ?? new SlotBucket(this.#ownerBuckets.tables, slot, name);
+    this.#buckets.set(slot, bucket);
+    this.#ownerBuckets.pin(slot);
+    return bucket;
+  }
+}
+
+function toNoSlots({ bucket, seq, leasedTotal }: SlotReport): SlotAnswer {
+  return { bucket, number: 0, asOf: seq, leasedTotal, share: 0, elsewhere: 0 };
+}

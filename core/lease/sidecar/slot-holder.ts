@@ -1,0 +1,127 @@
+// A sidecar's shares of the concurrency limits in one shard. They are not saved: a process's calls end with it.
+// Invariant: one report has room for all of them, so a new owner learns of all at once.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { Call } from '../../call/call.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import { REPORT_BOUNDS, textLengthOf } from '../protocol/reserve-messages.ts';
+import type { BucketOfCall, SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
+import { toSharedCall } from '../protocol/shared-call.ts';
+import { CROWDED_FORGET_MS, FORGET_MS } from '../protocol/shared-limit.ts';
+import { type ReportRunning, type SlotContext, SlotShare } from './slot-share.ts';
+
+export class SlotHolder {
+  readonly #context: SlotContext;
+  /** By number. A closed share stays until the owner has acknowledged that. */
+  readonly #shares = new Map<number, SlotShare>();
+  #rules = new Map<string, LimitRule>();
+  /** Undefined before the first reply. */
+  #ownerLeases: boolean | undefined;
+  #lastNumber = 0;
+  #textLength = 0;
+
+  constructor(context: SlotContext) {
+    this.#context = context;
+  }
+
+  /** Does this sidecar hold slots of the rule, under any key? */
+  holds({ id }: LimitRule): boolean {
+    return (
+      this.#rules.has(id) &&
+      this.#all.some((share) => share.name.of.rule === id && share.idle + share.running > 0)
+    );
+  }
+
+  /** Applies the shard's active limits whose slots can be leased. */
+  apply(rules: readonly LimitRule[]): void {
+    this.#rules = new Map(rules.map((rule) => [rule.id, rule]));
+    for (const share of this.#all) {
+      const rule = this.#rules.get(share.name.of.rule);
+      if (rule === undefined) share.recall();
+      else share.reshape(rule);
+    }
+  }
+
+  /** Can the call start on a leased slot of this bucket? Opens a share of it if there is none yet. */
+  isLocal(
+    { rule, slot, call }: { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call },
+    units: number,
+    nowMs: number,
+  ): boolean {
+    if (!this.#rules.has(rule.id)) return false;
+    const share = this.#context.slotShares.get(slot) ?? this.#add(rule, slot, call, nowMs);
+    return share?.isLocal(units, nowMs) === true;
+  }
+
+  /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
+  adopt(reportRunning: ReportRunning | undefined): void {
+    this.#ownerLeases = reportRunning === undefined;
+    for (const share of this.#shares.values()) {
+      if (share.isOver) this.#delete(share);
+      else share.adopt(reportRunning);
+    }
+  }
+
+  /** Closes the shares that can get no more slots, once their calls have ended, and schedules reports. */
+  tick(nowMs: number): void {
+    for (const share of this.#shares.values()) {
+      const isRetired = this.#ownerLeases === false || !this.#rules.has(share.name.of.rule);
+      if (isRetired) this.#closeIfUnused(share);
+      if (this.#ownerLeases !== true && share.isOver) this.#delete(share);
+      if (this.#ownerLeases === true && share.isDue(false, nowMs)) this.#context.hurry();
+    }
+  }
+
+  /** Takes the reports for the next report, which must be sent now. */
+  takeReports(nowMs: number): SlotReport[] {
+    if (this.#ownerLeases !== true) return [];
+    const due = [...this.#shares.values()].filter((share) => share.isDue(true, nowMs));
+    return due.map((share) => share.report(nowMs));
+  }
+
+  take(answers: readonly SlotAnswer[], nowMs: number): void {
+    for (const answer of answers) {
+      const share = this.#shares.get(answer.bucket);
+      if (share?.take(answer) !== true) continue;
+      if (share.isOver) this.#delete(share);
+      // Only right after an answer: without an owner, the next call would get no new share.
+      else if (nowMs >= share.calledAtMs + this.#forgetMs) this.#closeIfUnused(share);
+    }
+  }
+
+  get #all(): readonly SlotShare[] {
+    return [...this.#shares.values()].filter(({ isOver }) => !isOver);
+  }
+
+  get #forgetMs(): number {
+    const isCrowded =
+      2 * this.#shares.size > REPORT_BOUNDS.slotShares || 2 * this.#textLength > REPORT_BOUNDS.slotText;
+    return isCrowded ? CROWDED_FORGET_MS : FORGET_MS;
+  }
+
+  #add(rule: LimitRule, slot: Slot, call: Call, nowMs: number): SlotShare | undefined {
+    // Calls that `failureMode: Open` has allowed hold no leased slots.
+    if (this.#ownerLeases === false || this.#context.buckets.isOpen(slot)) return undefined;
+    if (this.#shares.size >= REPORT_BOUNDS.slotShares) return undefined;
+    const of = { rule: rule.id, call: toSharedCall(call) };
+    if (this.#textLength + lengthOf(of) > REPORT_BOUNDS.slotText) return undefined;
+    this.#lastNumber += 1;
+    this.#textLength += lengthOf(of);
+    const share = new SlotShare(this.#context, rule, { number: this.#lastNumber, slot, of }, nowMs);
+    this.#shares.set(this.#lastNumber, share);
+    return share;
+  }
+
+  #closeIfUnused(share: SlotShare): void {
+    if (!share.isOver && !this.#context.buckets.isOpen(share.name.slot)) share.close();
+  }
+
+  #delete({ name }: SlotShare): void {
+    this.#shares.delete(name.number);
+    this.#textLength -= lengthOf(name.of);
+  }
+}
+
+function lengthOf({ rule, call }: BucketOfCall): number {
+  return textLengthOf({ rules: [rule], call });
+}

@@ -1,0 +1,179 @@
+// A sidecar's share of one concurrency limit and key. The level of its bucket is the leased slots that are idle. See
+// verify/slots.pml. Invariants:
+// - A slot is returned only while it is idle, and an idle slot above the owner's `share` is returned at once.
+// - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import {
+  type BucketOfCall,
+  SLOT_HEARTBEAT_MS,
+  type SlotAnswer,
+  type SlotReport,
+} from '../protocol/share-messages.ts';
+import type { ShareContext } from './share.ts';
+
+/** The shortest time between two reports that only update the owner's view, or repeat an unanswered one. */
+const REPORT_MS = 500;
+
+export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'hurry'> & {
+  /** The open shares of all shards, by bucket. */
+  readonly slotShares: Map<Slot, SlotShare>;
+};
+
+/** Reports one running call by a reserve request. Returns the function that ends the request. */
+export type ReportRunning = (of: BucketOfCall) => () => void;
+
+/** `slot` is the index of the bucket in its table. */
+type SlotShareName = { readonly number: number; readonly slot: Slot; readonly of: BucketOfCall };
+
+export class SlotShare {
+  readonly name: SlotShareName;
+  calledAtMs: number;
+  /** Closed: it holds nothing, and its bucket may belong to another share. */
+  isOver = false;
+  readonly #context: SlotContext;
+  #rule: LimitRule;
+  #leasedTotal = 0;
+  #returned = 0;
+  #share = 0;
+  #largest = 0;
+  #acked = 0;
+  #seq = 0;
+  #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0 };
+  #isAnswered = false;
+  #isUrgent = false;
+  /** Ends the reserve requests that count the running calls at an owner that leases no slots. */
+  readonly #requests: (() => void)[] = [];
+
+  /** The bucket must have no open reservation. */
+  constructor(context: SlotContext, rule: LimitRule, name: SlotShareName, nowMs: number) {
+    this.#context = context;
+    this.#rule = rule;
+    this.name = name;
+    this.calledAtMs = nowMs;
+    context.slotShares.set(name.slot, this);
+    context.standings.setElsewhere(name.slot, context.buckets.levelOf(name.slot));
+    context.buckets.setSlotShare(name.slot, rule.shape.capacity);
+    this.#hurry();
+  }
+
+  /** The leased slots on which no call runs. */
+  get idle(): number {
+    return this.isOver ? 0 : this.#context.buckets.levelOf(this.name.slot);
+  }
+
+  get running(): number {
+    return this.#leasedTotal - this.#returned - this.idle;
+  }
+
+  /** Can a call that needs this many slots start on the share? */
+  isLocal(units: number, nowMs: number): boolean {
+    this.calledAtMs = nowMs;
+    this.#largest = Math.max(this.#largest, this.running + units);
+    return this.idle >= units;
+  }
+
+  /** Returns the idle slots above the share. Call it whenever a call has ended. */
+  returnExcess(): void {
+    const { running, idle } = this;
+    for (const end of this.#requests.splice(running)) end();
+    const excess = Math.min(idle, running + idle - this.#share);
+    if (excess <= 0) return;
+    this.#returned += excess;
+    this.#context.buckets.chargeMore(this.name.slot, excess);
+    this.#context.standings.addElsewhere(this.name.slot, excess);
+    this.#hurry();
+  }
+
+  /** Starts no more calls until the next answer. */
+  recall(): void {
+    this.#share = 0;
+    this.returnExcess();
+  }
+
+  /** Applies an edit of the limit. The share of a higher `max` may not fit a lower one. */
+  reshape(rule: LimitRule): void {
+    if (rule.shape.capacity < this.#rule.shape.capacity) this.recall();
+    this.#rule = rule;
+    this.#context.buckets.setSlotShare(this.name.slot, rule.shape.capacity);
+  }
+
+  /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
+  adopt(reportRunning: ReportRunning | undefined): void {
+    this.#acked = 0;
+    if (reportRunning === undefined) return;
+    this.recall();
+    while (this.#requests.length < this.running) this.#requests.push(reportRunning(this.name.of));
+  }
+
+  /** Must it be reported now? With `isSending`, a report is sent anyway. */
+  isDue(isSending: boolean, nowMs: number): boolean {
+    // A new owner assumes that the first report lists everything that the sidecar has.
+    if (this.#isUrgent || (isSending && this.#acked === 0)) return true;
+    const { atMs, running, largest } = this.#reported;
+    const isKnown = this.#isAnswered && running === this.running && largest === this.#largest;
+    return nowMs >= atMs + (isKnown ? SLOT_HEARTBEAT_MS : REPORT_MS);
+  }
+
+  /** Takes the report, which must be sent now. */
+  report(nowMs: number): SlotReport {
+    this.#seq += 1;
+    this.#reported = { atMs: nowMs, running: this.running, largest: this.#largest };
+    this.#isAnswered = false;
+    this.#isUrgent = false;
+    return {
+      bucket: this.name.number,
+      of: this.#acked === 0 ? this.name.of : undefined,
+      seq: this.#seq,
+      acked: this.#acked,
+      leasedTotal: this.#leasedTotal,
+      returned: this.#returned,
+      level: this.idle,
+      largest: this.#largest,
+      isOver: this.isOver,
+    };
+  }
+
+  /** Applies an answer. Returns true if the owner has counted the last report, and nothing waits to be reported. */
+  take(answer: SlotAnswer): boolean {
+    this.#isAnswered ||= answer.asOf === this.#seq;
+    if (answer.number === 0) this.recall();
+    else if (answer.number > this.#acked && !this.isOver) this.#apply(answer);
+    return this.#isAnswered && !this.#isUrgent;
+  }
+
+  /** Gives up all slots. Calls that still run stay charged to the bucket, which is an ordinary one again. */
+  close(): void {
+    const { buckets, standings } = this.#context;
+    const { slot } = this.name;
+    const running = buckets.isOpen(slot) ? this.running : 0;
+    for (const end of this.#requests.splice(0)) end();
+    buckets.endShare(slot, this.#rule.shape);
+    buckets.chargeMore(slot, buckets.levelOf(slot) - (this.#rule.shape.capacity - running));
+    standings.setElsewhere(slot, undefined);
+    this.#context.slotShares.delete(slot);
+    this.#returned = this.#leasedTotal;
+    this.isOver = true;
+    this.#hurry();
+  }
+
+  #apply({ number, leasedTotal, share, elsewhere }: SlotAnswer): void {
+    const { buckets, standings } = this.#context;
+    // Calls at the owner may wait for this acknowledgement.
+    if (share < this.#share) this.#hurry();
+    // This owner counts the share, so it would count its calls twice.
+    for (const end of this.#requests.splice(0)) end();
+    buckets.chargeMore(this.name.slot, this.#leasedTotal - leasedTotal);
+    standings.setElsewhere(this.name.slot, elsewhere);
+    this.#acked = number;
+    this.#leasedTotal = leasedTotal;
+    this.#share = share;
+    this.returnExcess();
+  }
+
+  #hurry(): void {
+    this.#isUrgent = true;
+    this.#context.hurry();
+  }
+}

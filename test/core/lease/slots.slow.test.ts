@@ -1,0 +1,285 @@
+// Concurrency limits whose slots are leased. The meter counts the calls that run, and knows nothing of the protocol.
+
+import { describe, expect, it } from 'vitest';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createChoices } from '../../../scripts/corpus/random.ts';
+import { createRule } from '../sample-rules.ts';
+import { HOUR_MS, MINUTE_MS } from './figures.ts';
+import { type DecidedCall, SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
+
+const LONG = { lastsMs: 10 * HOUR_MS };
+
+function createSlots(max: number, more: Partial<LimitRule> = {}): LimitRule {
+  return createRule({ unit: 'Concurrency', shape: { capacity: max, limit: 0, windowMs: 0 }, ...more });
+}
+
+/** Each sidecar has made one call, and holds what it gets for that. */
+function connect(rule: LimitRule, sidecars = 2, more: Partial<WorldOptions> = {}): SharedWorld {
+  const world = new SharedWorld({ seed: 1, rule, sidecars, ...more });
+  for (let at = 0; at < sidecars; at++) world.call(at);
+  world.run(3_000);
+  return world;
+}
+
+const allowedOf = (calls: readonly DecidedCall[]) => calls.filter(({ reason }) => reason === '');
+
+/** How many of so many calls, long ones by default, are allowed within `ms`. */
+function fill(
+  world: SharedWorld,
+  at: number,
+  calls: number,
+  { ms = 5_000, ...wish }: Wish & { ms?: number } = {},
+): number {
+  const before = world.calls.length;
+  for (let call = 0; call < calls; call++) world.call(at, { ...LONG, ...wish });
+  world.run(ms);
+  return allowedOf(world.calls.slice(before)).length;
+}
+
+/** The most calls of one user that ran at once. `deaths`: when each sidecar died, which ended its calls. */
+function mostAtOnce(calls: readonly DecidedCall[], deaths: readonly (readonly number[])[] = []): number {
+  const changes = allowedOf(calls).flatMap(({ user, sidecar, atMs, lastsMs }) => [
+    { user, atMs, by: 1 },
+    { user, atMs: Math.min(atMs + lastsMs, ...(deaths[sidecar] ?? []).filter((ms) => ms > atMs)), by: -1 },
+  ]);
+  const running = new Map<string, number>();
+  let most = 0;
+  for (const { user, by } of changes.sort((a, b) => a.atMs - b.atMs || a.by - b.by)) {
+    running.set(user, (running.get(user) ?? 0) + by);
+    most = Math.max(most, running.get(user) ?? 0);
+  }
+  return most;
+}
+
+describe('under a lightly used limit', () => {
+  it.each([
+    { max: 40, sidecars: 1, perS: 3 },
+    { max: 40, sidecars: 4, perS: 1 },
+    { max: 400, sidecars: 3, perS: 30 },
+  ])('99 % of the calls pass at once through an outage and a takeover: %j', ({ max, sidecars, perS }) => {
+    const world = connect(createSlots(max), sidecars);
+    world.call(0, LONG);
+    for (let at = 0; at < sidecars; at++) world.keepCalling(at, perS, () => ({ lastsMs: 500 }));
+    world.run(20_000);
+    world.killOwner();
+    const calls = world.run(5 * MINUTE_MS);
+    world.startOwner();
+    calls.push(...world.run(20_000));
+    const atOnce = allowedOf(calls).filter(({ cameMs, atMs }) => atMs === cameMs);
+    expect(calls.length).toBeGreaterThan(500);
+    expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
+  });
+
+  it('a sidecar whose only call was an hour ago has slots in an outage, beside a busy one', () => {
+    const world = connect(createSlots(40));
+    world.keepCalling(1, 0.05);
+    world.run(HOUR_MS);
+    world.killOwner();
+    world.run(MINUTE_MS);
+    expect(fill(world, 0, 8, { ms: 0 })).toBe(8);
+  });
+
+  it('a call that finds its share in use waits for a call to end, in an outage too', () => {
+    const world = connect(createSlots(4));
+    world.killOwner();
+    world.run(5_000);
+    expect(fill(world, 0, 2, { lastsMs: 1_000 })).toBe(2);
+    expect(mostAtOnce(world.calls)).toBe(1);
+  });
+
+  it.each([
+    ['max is twice the number of sidecars', createSlots(6), {}, 3],
+    ['max is less than that', createSlots(5), {}, 0],
+    ['the setting is off', createSlots(40), { concurrencyShares: 'off' }, 0],
+  ] as const)('if %s, so many of three sidecars pass in an outage', (_, rule, owner, passed) => {
+    const world = connect(rule, 3, { owner });
+    world.killOwner();
+    expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
+  });
+});
+
+describe('idle slots', () => {
+  it.each([0, 30_000])('go to another sidecar within a second, with a maxWait of %i ms', (maxWaitMs) => {
+    const world = connect(createSlots(40, { maxWaitMs }), 4);
+    expect(fill(world, 0, 40, { ms: 1_000 })).toBe(40);
+    expect(fill(world, 1, 1)).toBe(0);
+  });
+
+  it('go to a sidecar of an earlier version too', () => {
+    const world = new SharedWorld({ seed: 1, rule: createSlots(10), sidecars: 2 });
+    world.old.add(1);
+    world.call(0);
+    world.run(3_000);
+    expect(fill(world, 1, 20)).toBe(10);
+  });
+
+  it('are leased again once the limit is no longer full', () => {
+    const world = connect(createSlots(8));
+    for (let call = 0; call < 20; call++) world.call(0, { lastsMs: 2_000 });
+    world.run(10_000);
+    world.killOwner();
+    expect(fill(world, 1, 5)).toBe(2);
+  });
+
+  it('do not let a low priority pass a high one under a full limit', () => {
+    const passedOf = (concurrencyShares: 'on' | 'off') => {
+      const world = connect(createSlots(8, { maxWaitMs: 5_000 }), 2, {
+        owner: { concurrencyShares },
+        priorityOf: (at) => (at === 0 ? 'Background' : 'Critical'),
+      });
+      for (const at of [0, 1]) world.keepCalling(at, 10, () => ({ lastsMs: 1_000 }));
+      const calls = allowedOf(world.run(MINUTE_MS));
+      return { all: calls.length, high: calls.filter(({ sidecar }) => sidecar === 1).length / calls.length };
+    };
+    const [leased, reserved] = [passedOf('on'), passedOf('off')];
+    expect(leased.high).toBeGreaterThan(Math.max(0.7, reserved.high - 0.03));
+    expect(leased.all).toBeGreaterThan(0.97 * reserved.all);
+  });
+});
+
+describe('the slots of a sidecar that is cut off', () => {
+  it('stay set aside by each new owner, and only those, until it is known to be dead', () => {
+    const world = connect(createSlots(40));
+    world.cutOff(0);
+    for (let owners = 0; owners < 2; owners++) {
+      world.killOwner();
+      world.startOwner();
+      world.run(15_000);
+    }
+    expect([fill(world, 1, 50), fill(world, 0, 50)]).toEqual([32, 8]);
+    world.kill(0);
+    world.bury(0);
+    expect(fill(world, 1, 50)).toBe(8);
+  });
+
+  it('stay set aside for longer than a reservation lasts', () => {
+    const world = connect(createSlots(40));
+    world.cutOff(0);
+    world.run(20 * MINUTE_MS);
+    expect([fill(world, 1, 50), fill(world, 0, 50)]).toEqual([32, 8]);
+  });
+});
+
+describe('an owner of an earlier version', () => {
+  it('counts the calls that run on leased slots, until they end, and gets the idle slots', () => {
+    const world = connect(createSlots(20));
+    for (let call = 0; call < 3; call++) world.call(0, { lastsMs: 20_000 });
+    world.stopOwner();
+    world.startOwner({ concurrencyShares: 'off', heldShares: [] });
+    world.run(3_000);
+    expect([fill(world, 1, 30), fill(world, 0, 5)]).toEqual([17, 0]);
+    world.run(10_000);
+    expect(fill(world, 1, 30)).toBe(3);
+  });
+
+  it('is followed by one that counts each of those calls once', () => {
+    const world = connect(createSlots(20));
+    fill(world, 0, 3);
+    for (const concurrencyShares of ['off', 'on'] as const) {
+      world.stopOwner();
+      world.startOwner({ concurrencyShares });
+      world.run(3_000);
+    }
+    expect(fill(world, 1, 30)).toBe(17);
+  });
+});
+
+describe('an edit', () => {
+  it.each([
+    ['has the new policy', [0, 1]],
+    ['does not have it yet', [1]],
+  ])('to a lower max allows no call until fewer run, at a sidecar that %s', (_, followers) => {
+    const world = connect(createSlots(40));
+    for (let call = 0; call < 12; call++) world.call(1, { lastsMs: 10_000 });
+    world.run(1_000);
+    world.edit(createSlots(6), followers);
+    world.run(1_500);
+    expect(fill(world, 0, 10)).toBe(0);
+    world.run(15_000);
+    expect(fill(world, 0, 10)).toBe(6);
+  });
+
+  it('to max 1 still counts the call that runs on a leased slot', () => {
+    const world = connect(createSlots(40));
+    world.call(0, { lastsMs: 8_000 });
+    world.edit(createSlots(1), [0, 1]);
+    expect(fill(world, 1, 3)).toBe(0);
+    world.run(4_000);
+    expect(fill(world, 1, 3)).toBe(1);
+  });
+
+  it('to failureMode Open lets a sidecar without an owner run the whole limit, its leased calls included', () => {
+    const world = connect(createSlots(10));
+    fill(world, 0, 2);
+    world.edit(createSlots(10, { failureMode: 'Open' }), [0, 1]);
+    world.killOwner();
+    expect(fill(world, 0, 20)).toBe(8);
+  });
+});
+
+it('more keys than a report has room for are reserved at the owner, and get shares once others are idle', () => {
+  const world = connect(createSlots(4, { per: ['user'] }), 1);
+  for (let user = 0; user < 200; user++) world.call(0, { user: `user-${user}` });
+  expect(allowedOf(world.run(3 * MINUTE_MS))).toHaveLength(200);
+  world.call(0, { user: 'late' });
+  world.run(2_000);
+  world.killOwner();
+  expect(fill(world, 0, 1, { user: 'late', ms: 0 })).toBe(1);
+});
+
+const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
+
+/** Calls end before a new owner stops waiting for a sidecar, so no exception of the guarantees applies. */
+function runFaults(seed: number) {
+  const { between, pick } = createChoices(seed);
+  const [max, sidecars] = [pick([4, 6, 12, 40]), pick([2, 3])];
+  const failureMode = pick(['Share', 'Share', 'Closed'] as const);
+  const rule = createSlots(max, { per: ['user'], failureMode, maxWaitMs: pick([0, 2_000]) });
+  const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)] });
+  if (between(0, 3) === 0) world.old.add(0);
+  const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
+  for (const [at, habit] of habits.entries())
+    world.keepCalling(at, max / 2, () =>
+      between(1, 100) <= habit.percent ? { user: habit.user, lastsMs: between(1, 6_000) } : undefined,
+    );
+  const deaths = habits.map((): number[] => []);
+  let hasOwner = true;
+  const changeOwner = (): void => {
+    if (hasOwner) world.killOwner();
+    else world.startOwner({ concurrencyShares: pick(['on', 'on', 'on', 'off'] as const) });
+    hasOwner = !hasOwner;
+  };
+  const faults: readonly ((at: number) => unknown)[] = [
+    (at) => world.cutOff(at),
+    (at) => world.deaf.add(at),
+    (at) => world.heal(at),
+    () => habits.map((_, at) => world.heal(at)),
+    changeOwner,
+    () => [changeOwner(), changeOwner()],
+    (at) => [deaths[at]?.push(world.nowMs), world.restart(at)],
+  ];
+  for (let step = 0; step < 16; step++) {
+    for (const habit of habits)
+      Object.assign(habit, { user: pick(['ann', 'ann', 'ben']), percent: pick([0, 5, 5, 100]) });
+    world.run(between(200, 20_000));
+    pick(faults)(between(0, sidecars - 1));
+  }
+  for (const habit of habits) habit.percent = 0;
+  for (const at of habits.keys()) world.heal(at);
+  if (!hasOwner) changeOwner();
+  world.run(30_000);
+  return { world, max, deaths };
+}
+
+it.each(
+  Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at),
+)('no fault lets more than max calls run, or loses a slot for good (seed %i)', (seed) => {
+  const { world, max, deaths } = runFaults(seed);
+  expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
+  const before = world.calls.length;
+  for (let round = 0; round < 6; round++) {
+    for (let call = 0; call < max; call++) world.call(1, { ...LONG, user: 'ann' });
+    world.run(6_000);
+  }
+  expect(allowedOf(world.calls.slice(before))).toHaveLength(max);
+});

@@ -1,0 +1,98 @@
+// Real sidecars and real control replicas under a concurrency limit, through an outage.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { HELD_SHARES_PREFIX } from '../../../operator/shards/held-shares-table.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { askChat, chatBody } from '../front-ends/http/chat.ts';
+import { type Governed, policyOf } from '../governed.ts';
+import { until } from '../until.ts';
+import { call, callMany, readiness, startControlled } from './controlled.ts';
+
+const FORTY = policyOf([
+  '{name: at-once, unit: Concurrency, max: 40, onLimit: {action: Deny}}',
+  '{name: at-owner, match: {models: [gpt-5]}, unit: Concurrency, max: 1}',
+]);
+
+/** The share of a sidecar with few calls at once. */
+const SHARE = 8;
+
+/** Makes one call at each sidecar, and resolves once all have their shares. */
+async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promise<void> {
+  await Promise.all(sidecars.map((sidecar) => call(sidecar)));
+  const store = createMemoryStore(createClock(), world.keys);
+  await until(
+    () => store.read(HELD_SHARES_PREFIX),
+    ({ entries }) => entries.some(({ value }) => JSON.parse(value).shares.length === sidecars.length),
+  );
+  // Saved shares are leased at once, so they arrive before these grants.
+  for (const sidecar of sidecars) await askChat(sidecar, chatBody({ model: 'gpt-5' }));
+}
+
+/** Sends calls that stay open until `signal`. Resolves to the statuses of those that are denied, once all are decided. */
+async function keepOpen(sidecar: Governed, calls: number, signal: AbortSignal): Promise<number[]> {
+  const before = openAt(sidecar);
+  const denied: number[] = [];
+  const headers = { 'content-type': 'application/json', 'x-provider-think-ms': '60000' };
+  for (let sent = 0; sent < calls; sent++)
+    fetch(`${sidecar.openaiBaseUrl}/chat/completions`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(chatBody({})),
+      signal,
+    }).then(
+      ({ status }) => denied.push(status),
+      () => undefined,
+    );
+  await until(
+    () => openAt(sidecar) - before + denied.length,
+    (decided) => decided === calls,
+  );
+  return denied;
+}
+
+const openAt = ({ provider }: Governed): number => provider.meter.report().openCalls;
+
+it('calls pass while the control plane is gone, and the next owner sets aside the slots of sidecars that cannot reach it', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const first = await world.start(FORTY);
+  const busy = await startControlled([first.address], { workload: { pod: 'busy' } });
+  const rare = await startControlled([first.address], { workload: { pod: 'rare' } });
+  const calls = new AbortController();
+  onTestFinished(() => calls.abort());
+  await lease(world, [busy, rare]);
+  await keepOpen(busy, 1, calls.signal);
+  await until(
+    () => first.shares(),
+    ({ shares }) => shares.reduce((sum, { running }) => sum + running, 0) === 1,
+  );
+
+  await first.close();
+  await until(
+    () => readiness(busy),
+    ({ details }) =>
+      details['shared limits'] === 'No owner answers for default/test at-owner: calls under them are denied.',
+  );
+  const statuses = [(await call(rare)).status];
+  for (let round = 0; round < 90; round++) statuses.push(...(await callMany(busy, 3)));
+  expect(statuses).toEqual(Array(271).fill(200));
+
+  // It has another address, which only the new sidecar knows.
+  const second = await world.start(FORTY);
+  const late = await startControlled([second.address], { workload: { pod: 'late' } });
+  await until(
+    () => call(late),
+    ({ status }) => status === 200,
+  );
+  const sidecars = [busy, rare, late];
+  await until(
+    async () => {
+      await Promise.all(sidecars.map((sidecar) => keepOpen(sidecar, 30, calls.signal)));
+      return openAt(late);
+    },
+    (open) => open >= 40 - 2 * SHARE,
+  );
+  expect(sidecars.map(openAt)).toEqual([SHARE, SHARE, 40 - 2 * SHARE]);
+});
