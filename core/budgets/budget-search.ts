@@ -62,6 +62,12 @@ export function valuesOf(
   };
 }
 
+/** The namespace whose use this bucket counts; undefined if it counts that of several. */
+export function namespaceOfBucket({ ruleId, key }: BucketName): string | undefined {
+  const { namespace, per } = partsOfRule(ruleId);
+  return namespace ?? valuesOf(per, key).tenant;
+}
+
 /** The arguments that name a key, for a POSIX shell: `default/team/day --agent coder`. */
 export function toSearchWords({ ruleId, kind, key }: BucketName): string {
   const { name, per } = partsOfRule(ruleId);

@@ -3,10 +3,10 @@
 import type { Approval } from '../approvals/approval.ts';
 import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
-import { valuesOf } from '../budgets/budget-search.ts';
+import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import type { StopAction } from '../stops/stop-action.ts';
+import { isQuarantine, type StopAction } from '../stops/stop-action.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActionRow } from './page-api.ts';
 import type { ActionHistory, PolicyEdit } from './page-source.ts';
@@ -58,7 +58,7 @@ function ofStop(action: StopAction, context: ViewerContext): ActionEntry {
   const toLine = () => {
     const until = Number.isFinite(untilMs) ? ` until ${describeTime(untilMs, context)}` : '';
     const what = `${kind === 'stop' ? 'stopped' : 'resumed'} ${describeTarget(target)}${until}`;
-    return kind === 'stop' && target.runaway !== undefined && by.startsWith('the policy ')
+    return kind === 'stop' && isQuarantine(action)
       ? { who: 'Flyball', way: 'policy', what, on: by.slice('the policy '.length), reason }
       : { ...toAuthor(by), what, on: '', reason };
   };
@@ -81,7 +81,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
 
 function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
   if (!isDone(result)) return [];
-  const { name, namespace, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const { name, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
   const values = valuesOf(per, action.bucket.key);
   const toLine = () => {
     const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
@@ -95,7 +95,7 @@ function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
       action.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(action.by);
     return { ...author, what, on: name, reason: action.reason };
   };
-  return [{ atMs: action.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
+  return [{ atMs: action.atMs, namespace: namespaceOfBucket(action.bucket), agent: values.agent, toLine }];
 }
 
 function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {

@@ -2,6 +2,7 @@
 
 import type { Approval } from '../approvals/approval.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
+import { needsClusterRights } from '../stops/stop-action.ts';
 import {
   type BlockCause,
   groupOfRequest,
@@ -95,7 +96,7 @@ function toStopped({ stop, agents }: Of<'stopped'>, context: ViewerContext & Sen
     id,
     since: 'atMs' in stop ? toIso(stop.atMs) : null,
     by: target.runaway === undefined ? { person: fromAuthor(by).who } : { detector: by },
-    mayAct: reaches(context.acts, namespaceOfStop(stop)),
+    mayAct: reaches(context.acts, needsClusterRights({ ...stop, by }) ? undefined : namespaceOfStop(stop)),
   };
 }
 

@@ -10,6 +10,11 @@ export type StopAction = Stop & {
   readonly by: string;
   /** By the wall clock. */
   readonly atMs: number;
+  /**
+   * Set if the author had rights only in some namespaces. Without it the action counts as made with cluster-wide
+   * rights, and so does every action of an earlier version.
+   */
+  readonly rights?: 'namespace';
 };
 
 /** The stops that are active after an action, the oldest first. It replaces or lifts the stop with its target, and no other. */
@@ -31,13 +36,31 @@ export function hasEffect(stops: readonly StopAction[], action: StopAction): boo
   );
 }
 
+/** Whether Flyball itself made this stop, for a runaway. */
+export function isQuarantine({ target, by }: Pick<StopAction, 'target' | 'by'>): boolean {
+  return target.runaway !== undefined && by.startsWith('the policy ');
+}
+
+/** Whether only cluster-wide rights lift this stop. */
+export function needsClusterRights(stop: Pick<StopAction, 'target' | 'by' | 'rights'>): boolean {
+  return stop.rights === undefined && !isQuarantine(stop);
+}
+
+/** The active stop that this action would lift or replace without the rights for that. */
+export function findProtected(stops: readonly StopAction[], action: StopAction): StopAction | undefined {
+  if (action.rights === undefined) return undefined;
+  return activeAt(stops, action.atMs).find(
+    (stop) => isSameTarget(stop.target, action.target) && needsClusterRights(stop),
+  );
+}
+
 /** Whether two targets are equal, and so identify the same stop. */
 export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
   return TARGET_PARTS.every((part) => a[part] === b[part]);
 }
 
 /** As JSON data, in format 1 of docs/reference/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
-export function toActionData({ kind, atMs, by, target, untilMs, reason }: StopAction): object {
+export function toActionData({ kind, atMs, by, target, untilMs, reason, rights }: StopAction): object {
   return {
     act: kind,
     at: toTimestamp(atMs - (atMs % 1_000)),
@@ -45,6 +68,7 @@ export function toActionData({ kind, atMs, by, target, untilMs, reason }: StopAc
     target,
     ...(Number.isFinite(untilMs) && { until: toTimestamp(untilMs) }),
     ...(reason !== '' && { reason }),
+    ...(rights !== undefined && { rights }),
   };
 }
 
@@ -59,14 +83,17 @@ export function parseAction(data: unknown): StopAction | undefined {
   const untilMs = until === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(until);
   if (kind !== 'stop' && kind !== 'resume') return undefined;
   if (typeof by !== 'string' || typeof reason !== 'string' || !isTarget(target)) return undefined;
-  return atMs === undefined || untilMs === undefined
-    ? undefined
-    : { kind, atMs, by, target, untilMs, reason };
+  if (atMs === undefined || untilMs === undefined) return undefined;
+  return { kind, atMs, by, target, untilMs, reason, ...toRights(data.rights) };
 }
 
 /** The valid acts in a list; empty if the data is not a list. */
 export function parseActions(list: unknown): StopAction[] {
   return Array.isArray(list) ? list.flatMap((data) => parseAction(data) ?? []) : [];
+}
+
+function toRights(rights: unknown): Pick<StopAction, 'rights'> {
+  return rights === 'namespace' ? { rights } : {};
 }
 
 function isTarget(data: unknown): data is StopTarget {

@@ -3,7 +3,8 @@
 // Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
 // stop hold everywhere without etcd. It writes the stop as soon as there is room.
 
-import { activeAt, applyAction, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
+import { checkProtection } from '../../admin/rights.ts';
+import { activeAt, applyAction, findProtected, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
 import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
@@ -32,7 +33,8 @@ export class ReplicaStops {
     this.#changed = changed;
     const end = this.#register.watch((list) => {
       this.#stored = list;
-      this.#unsaved = this.#unsaved.filter((stop) => !isStored(stop, list));
+      // A stop that was stored with cluster-wide rights wins over an unsaved one with fewer.
+      this.#unsaved = this.#unsaved.filter((stop) => !isStored(stop, list) && !findProtected(list.stops, stop));
       if (this.#unsaved.length === 0 && list.revision > this.#revision) this.#revision = 0;
       if (this.#revision === 0) changed(list);
       else this.#publish();
@@ -63,6 +65,7 @@ export class ReplicaStops {
   /** Like `StopRegister.act`. If etcd is full, a stop holds all the same. */
   async act(given: StopAction): Promise<ActionOutcome> {
     const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+    checkProtection(this.#unsaved, action);
     try {
       const outcome = await this.#register.act(action);
       if (outcome === 'full' || !this.isUnsaved(action)) return outcome;
@@ -77,6 +80,8 @@ export class ReplicaStops {
   }
 
   #keepUnsaved(stop: StopAction): ActionOutcome {
+    // Another stop may have come while the write failed.
+    checkProtection([...this.#stored.stops, ...this.#unsaved], stop);
     if (isStored(stop, this.#stored) && !this.isUnsaved(stop)) return 'done';
     const unsaved = applyAction(this.#unsaved, stop);
     if (unsaved.length > MAX_STOPS) return 'full';
@@ -106,7 +111,7 @@ export class ReplicaStops {
 }
 
 /** Ends are stored in whole seconds, rounded up. */
-function isStored({ target, untilMs }: StopAction, { stops }: StopList): boolean {
+function isStored({ target, untilMs, rights }: StopAction, { stops }: StopList): boolean {
   const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
-  return stops.some((stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs);
+  return stops.some((stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs && stop.rights === rights);
 }

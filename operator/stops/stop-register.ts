@@ -5,6 +5,7 @@
 //
 // Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
 
+import { checkProtection } from '../../admin/rights.ts';
 import {
   applyAction,
   hasEffect,
@@ -56,13 +57,14 @@ export class StopRegister {
 
   /**
    * Applies the action, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
-   * then.
+   * then. Also rejects as `checkProtection` does.
    */
   async act(given: StopAction): Promise<ActionOutcome> {
     for (;;) {
       const reading = await this.#store.read(ACTIVE_KEY);
       const before = toList(reading);
       const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+      checkProtection(before.stops, action);
       if (!hasEffect(before.stops, action)) return 'unchanged';
       // The revision follows the clock, so that sidecars also accept acts after etcd was restored.
       const after = {

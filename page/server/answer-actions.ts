@@ -1,6 +1,7 @@
 // Answers approval requests from the page, one or all of a line. The first answer counts. Failures reject with a
 // Problem.
 
+import { checkRight } from '../../admin/rights.ts';
 import type { Approval } from '../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../core/approvals/budget-question.ts';
@@ -11,7 +12,7 @@ import { describeAmount } from '../../core/page/sentences.ts';
 import { reaches } from '../../core/page/viewer-context.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Acting, checkRight, toLate } from './acting.ts';
+import { type Acting, toLate } from './acting.ts';
 import { takeBack } from './budget-actions.ts';
 import { toUndoToken } from './undo-token.ts';
 
@@ -27,7 +28,7 @@ export async function answer(
   );
   if (open.length === 0)
     throw toAnswered(acting, findRequests(acting, id, (await source.acts()).answers).at(-1));
-  for (const request of open) checkRight(acting, namespaceOfRequest(request));
+  for (const request of open) checkRight(acting.context.acts, namespaceOfRequest(request));
   const outcomes: AnswerOutcome[] = [];
   for (const { id, budget } of open) {
     const each = amount && String(toAmountOf(budget?.unit ?? 'Requests', Math.floor(amount / open.length)));

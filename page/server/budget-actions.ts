@@ -1,6 +1,7 @@
 // Adds extra amounts to budgets from the page, and takes them back. Failures reject with a Problem.
 
 import { randomBytes } from 'node:crypto';
+import { checkRight } from '../../admin/rights.ts';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
@@ -10,7 +11,7 @@ import { describeAmount } from '../../core/page/sentences.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { Problem, type ProblemCode } from '../../runtime/problem.ts';
-import { type Acting, checkRight } from './acting.ts';
+import type { Acting } from './acting.ts';
 import { toUndoToken } from './undo-token.ts';
 
 const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {
@@ -38,7 +39,7 @@ export async function allowMore(
 ): Promise<ActionReply> {
   if (limit === undefined) throw new Problem('NOT_FOUND', 'There is no such limit any more.');
   const { policy, name, key, unit, period } = limit.row;
-  checkRight(acting, namespaceOfPolicy(policy));
+  checkRight(acting.context.acts, namespaceOfPolicy(policy));
   if (period === null)
     throw new Problem('INVALID', 'Only a budget can be given more: for a rate, edit the policy.');
   const { verifiedUser = '' } = limit.view;
@@ -57,7 +58,7 @@ export async function allowMore(
 /** Takes back the unspent part of each amount. All must have the same unit. */
 export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActionReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
-  for (const { namespace } of rules) checkRight(acting, namespace);
+  for (const { namespace } of rules) checkRight(acting.context.acts, namespace);
   let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];
   for (const { id: of, bucket } of gifts) {
     const { result } = await change(acting, bucket, { kind: 'undo', of });

@@ -1,5 +1,6 @@
 // Stops and resumes agents from the page, and undoes either. Failures reject with a Problem.
 
+import { authorizeStop, checkRight } from '../../admin/rights.ts';
 import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
 import type { ActionReply } from '../../core/page/page-api.ts';
 import { describeTarget } from '../../core/page/sentences.ts';
@@ -7,29 +8,19 @@ import { sees } from '../../core/page/viewer-context.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAction } from '../../core/stops/stop-action.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Acting, checkRight, toLate } from './acting.ts';
+import { type Acting, toLate } from './acting.ts';
 import { toUndoToken, type UndoToken } from './undo-token.ts';
-
-/** The most stops per namespace for viewers with rights in only some namespaces. A control plane holds 256 in all. */
-const MAX_IN_NAMESPACE = 32;
 
 /** Creates a stop. Fails with a conflict if one with the same target is active. */
 export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActionReply> {
   const { source, context, by } = acting;
   const action: StopAction = { ...wanted, kind: 'stop', by, atMs: context.wallMs };
-  const namespace = namespaceOfStop(action);
-  checkRight(acting, namespace);
+  checkRight(context.acts, namespaceOfStop(action));
   const id = idOfTarget(action.target, context);
   const active = await activeStops(acting);
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
   if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
-  const own = active.filter((each) => namespaceOfStop(each) === namespace);
-  if (context.acts !== 'all' && own.length >= MAX_IN_NAMESPACE)
-    throw new Problem(
-      'EXHAUSTED',
-      `This namespace has ${own.length} stops: resume one, or write the stop into a policy.`,
-    );
-  if ((await source.stop(action)).outcome === 'full')
+  if ((await source.stop(authorizeStop(context.acts, action, active))).outcome === 'full')
     throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
   return { message: `Stopped ${describeTarget(action.target)}.`, undo };
@@ -40,12 +31,13 @@ export async function resume(acting: Acting, id: string, second?: number): Promi
   const { source, context, by } = acting;
   const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, context) === id);
   if (found === undefined) throw await toGone(acting, id);
-  checkRight(acting, namespaceOfStop(found));
+  checkRight(context.acts, namespaceOfStop(found));
   if (second !== undefined && toSecond(found.atMs) !== second)
     throw toLate(acting, found.by, 'stopped it again', found.atMs);
   const { target } = found;
   const action = { target, by, atMs: context.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
-  if ((await source.stop({ ...action, kind: 'resume' })).outcome !== 'done') throw await toGone(acting, id);
+  const lifting = authorizeStop(context.acts, { ...action, kind: 'resume' }, [found]);
+  if ((await source.stop(lifting)).outcome !== 'done') throw await toGone(acting, id);
   const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
   return { message: `Resumed ${describeTarget(target)}.`, undo };
 }
