@@ -17,6 +17,7 @@ import { type BudgetAction, type BudgetResult, isDone } from '../core/budgets/bu
 import { namespaceOfRule } from '../core/policy/plan.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { digestOf } from '../wire/digest.ts';
+import type { AdminListener } from './admin-event.ts';
 
 /** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
 export interface ApprovalService {
@@ -37,7 +38,7 @@ export interface ApprovalStore {
   history(): Promise<readonly Approval[]>;
 }
 
-export type KeeperParts = {
+export type KeeperParts = AdminListener & {
   readonly store: ApprovalStore;
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Adds the amount of an approval to its budget. */
@@ -81,7 +82,14 @@ export class ApprovalKeeper implements ApprovalService {
       consult(list, consultation, this.#wallMs);
     const recent = store.recent(name);
     const { list, result } = step(recent);
-    return list === recent && result.kind === 'open' ? result : store.update(name, step);
+    if (list === recent && result.kind === 'open') return result;
+    const { verdict, opened } = await store.update(name, (stored) => {
+      const next = step(stored);
+      const opened = next.list.find(({ id }) => id === consultation.id);
+      return { ...next, result: { verdict: next.result, opened } };
+    });
+    if (opened !== undefined) this.#parts.onAdminEvent?.({ kind: 'approval', approval: opened });
+    return verdict;
   }
 
   giveBack(namespace: string, claim: string): Promise<void> {
@@ -104,6 +112,7 @@ export class ApprovalKeeper implements ApprovalService {
     });
     if (result.outcome !== 'done') return result;
     answered(result.approval);
+    this.#parts.onAdminEvent?.({ kind: 'approval', approval: result.approval });
     // Add the amount only after the answer is stored, so that a denial cannot overtake it. If adding fails, the calls
     // open a new request.
     const extra = toExtraAmount(result.approval);

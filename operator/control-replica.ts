@@ -119,7 +119,7 @@ export class ControlReplica implements ClaimUser {
       podLabels: options.podLabels,
       approvals: this.approvals.keeper,
       notices: this.notices,
-      quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log),
+      quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
       gone: (sidecar, death) => {

@@ -26,7 +26,7 @@ type Stores = {
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,
-  { store, log }: Pick<ControlReplicaOptions, 'store' | 'log'>,
+  { store, log, onAdminEvent }: Pick<ControlReplicaOptions, 'store' | 'log' | 'onAdminEvent'>,
 ): ReplicaAdmin {
   const { stops, budgets } = replica;
   const { keeper } = replica.approvals;
@@ -35,12 +35,14 @@ export function createReplicaAdmin(
     stopHistory: () => stops.history(),
     stop: async (action) => {
       const outcome = await stops.act(action);
-      if (outcome === 'done')
+      if (outcome === 'done') {
         log.warn('stops have changed', {
           command: action.kind,
           name: action.by,
           value: JSON.stringify(action.target),
         });
+        onAdminEvent?.({ kind: 'stop', action });
+      }
       return stops.isUnsaved(action) ? { outcome, unsaved: true } : { outcome };
     },
     approvals: () => keeper.list(),

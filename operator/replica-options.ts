@@ -1,5 +1,6 @@
 // The options that a control plane replica and its parts share.
 
+import type { AdminListener } from '../admin/admin-event.ts';
 import type { BudgetShares } from '../core/lease/owner/share-size.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
@@ -11,7 +12,7 @@ import type { RecordedPod } from './page/agent-records.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
 import type { Store } from './store/store.ts';
 
-export type ControlReplicaOptions = {
+export type ControlReplicaOptions = AdminListener & {
   /** Unique among the replicas. */
   readonly name: string;
   /** The author of policy changes in the audit log. */

@@ -30,7 +30,7 @@ import type { SidecarAccess } from './sidecars/sidecar-access.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
-export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'podLabels'> & {
+export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdminEvent' | 'podLabels'> & {
   /** Closed with the replica. */
   readonly store: Store;
   readonly source: PolicySource;
@@ -130,6 +130,7 @@ async function start(
     onBudgetLoss,
     agentPods: parts.agentPods,
     podLabels: parts.podLabels,
+    onAdminEvent: parts.onAdminEvent,
   });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);

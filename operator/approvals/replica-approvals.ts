@@ -22,7 +22,7 @@ import { Notifier } from './notifier.ts';
 import type { WebhookSettings } from './webhook-settings.ts';
 import { WebhookSigner } from './webhook-signer.ts';
 
-export type ApprovalParts = Pick<KeeperParts, 'budgets'> & {
+export type ApprovalParts = Pick<KeeperParts, 'budgets' | 'onAdminEvent'> & {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;

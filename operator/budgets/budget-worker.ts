@@ -1,6 +1,7 @@
 // Applies the pending budget changes in the register whose budgets this replica owns.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { AdminListener } from '../../admin/admin-event.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -9,7 +10,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
 import type { BudgetRegister, PendingAction } from './budget-register.ts';
 
-export type BudgetWorkerOptions = {
+export type BudgetWorkerOptions = AdminListener & {
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
@@ -68,6 +69,7 @@ export class BudgetWorker {
     const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
     const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
     if (!(await register.answer(pending, result, fence)) || result.outcome !== 'done') return;
+    this.#options.onAdminEvent?.({ kind: 'budget', action, units: result.units });
     metrics.budgetActs.at({ act: action.kind }).add(1);
     log.warn('a budget was changed', {
       command: action.kind,

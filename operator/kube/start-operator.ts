@@ -13,6 +13,7 @@ import { type ReplicaParts, type RunningReplica, startReplica } from '../start-r
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
 import type { Store } from '../store/store.ts';
+import { recordAdminEvent } from './admin/admin-events.ts';
 import { serveWebhooks, type WebhookParts } from './admission/webhooks.ts';
 import type { ApiAddress } from './api/api-address.ts';
 import { ApiClient } from './api/api-client.ts';
@@ -120,6 +121,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       agentPods: () => watch.agentPods(),
       checks: () => [checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
+      onAdminEvent: (event) => recordAdminEvent(events, settings.namespace, event),
     },
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);

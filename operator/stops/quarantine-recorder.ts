@@ -1,6 +1,7 @@
 // Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
 // stops.
 
+import type { AdminListener } from '../../admin/admin-event.ts';
 import { type Quarantine, toQuarantineAction } from '../../core/runaways/quarantine.ts';
 import { activeAt, isSameTarget } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -14,13 +15,15 @@ export class QuarantineRecorder {
   readonly #register: StopRegister;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #log: Pick<Log, 'warn'>;
+  readonly #listener: AdminListener;
   #last = Promise.resolve();
   #waiting = 0;
 
-  constructor(register: StopRegister, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
+  constructor(register: StopRegister, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>, listener: AdminListener = {}) {
     this.#register = register;
     this.#clock = clock;
     this.#log = log;
+    this.#listener = listener;
   }
 
   /** Stores quarantines one at a time. One that cannot be stored applies only at its own sidecar. Never rejects. */
@@ -43,6 +46,7 @@ export class QuarantineRecorder {
     if (active.length >= MAX_STOPS / 2 || own.length >= MAX_OF_NAMESPACE) return;
     if (own.some(({ target }) => isSameTarget(target, action.target))) return;
     await this.#register.act(action);
+    this.#listener.onAdminEvent?.({ kind: 'stop', action });
     this.#log.warn('stops have changed', {
       command: action.kind,
       name: action.by,

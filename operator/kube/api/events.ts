@@ -41,13 +41,19 @@ export class Events {
   }
 
   /** Records an event, unless it is a recent duplicate. Best effort: a failure is only logged. */
-  record(involvedObject: EventObject, { type, reason, message }: EventText): void {
+  record(involvedObject: EventObject, event: EventText): void {
     const { kind, namespace, name } = involvedObject;
-    const text = [kind, namespace, name, reason, message].join(' ');
+    const text = [kind, namespace, name, event.reason, event.message].join(' ');
     const nowMs = this.#clock.nowMs();
     this.#forget(nowMs - DEDUPLICATE_MS);
     if (this.#recent.has(text) || this.#recent.size >= MAX_RECENT) return;
     this.#recent.set(text, nowMs);
+    this.write(involvedObject, event);
+  }
+
+  /** Like `record`, for what a person did: neither a repeat nor a flood of other events hides it. */
+  write(involvedObject: EventObject, { type, reason, message }: EventText): void {
+    const { namespace, name } = involvedObject;
     const at = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+/, '');
     // Events of cluster-scoped objects go into `default`.
     const place = namespace === '' ? 'default' : namespace;

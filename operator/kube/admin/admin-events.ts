@@ -1,0 +1,89 @@
+// Records stops, approvals and changes of budgets as Kubernetes events of their namespace.
+//
+// Many people may read events. So they name no user, no session and no argument of a call.
+
+import type { AdminEvent } from '../../../admin/admin-event.ts';
+import type { Approval } from '../../../core/approvals/approval.ts';
+import { partsOfRule } from '../../../core/budgets/budget-name.ts';
+import { namespaceOfBucket, valuesOf } from '../../../core/budgets/budget-search.ts';
+import { toTimestamp } from '../../../core/common/timestamp.ts';
+import { describeKey } from '../../../core/page/activity.ts';
+import { namespaceOfStop } from '../../../core/page/causes.ts';
+import { describeAmount } from '../../../core/page/sentences.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
+import { targetInWords } from '../../../core/stops/target-words.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import type { Events, EventText } from '../api/events.ts';
+
+/** `namespace` is undefined for what concerns several. */
+type PlacedEvent = EventText & { readonly namespace: string | undefined };
+
+const MAX_MESSAGE = 1_024;
+
+/** What concerns several namespaces goes to `ownNamespace`, and not to `default`, where a team may read it. */
+export function recordAdminEvent(
+  events: Pick<Events, 'record' | 'write'>,
+  ownNamespace: string,
+  event: AdminEvent,
+): void {
+  const { namespace = ownNamespace, message, ...text } = describe(event);
+  // The API server keeps an event outside `default` only if its object names that namespace.
+  const object = { apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace };
+  // Agents open requests, so the bound on floods applies to those.
+  const isOfAgent = event.kind === 'approval' && event.approval.state === 'open';
+  events[isOfAgent ? 'record' : 'write'](object, { ...text, message: toPrintable(message, MAX_MESSAGE) });
+}
+
+function describe(event: AdminEvent): PlacedEvent {
+  switch (event.kind) {
+    case 'stop':
+      return describeStop(event.action);
+    case 'approval':
+      return describeApproval(event.approval);
+    case 'budget':
+      return describeBudget(event);
+  }
+}
+
+function describeStop(action: StopAction): PlacedEvent {
+  const { kind, by, untilMs, reason } = action;
+  const [namespace, target] = [namespaceOfStop(action), targetInWords(withoutPeople(action.target))];
+  if (kind === 'resume')
+    return { namespace, type: 'Normal', reason: 'Resumed', message: `${by} resumed ${target}` };
+  const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
+  const message = `${by} stopped ${target}${until}${reason && `: ${reason}`}`;
+  return { namespace, type: 'Warning', reason: 'Stopped', message };
+}
+
+function describeApproval({ id, namespace, agent, state, by, what, budget }: Approval): PlacedEvent {
+  const wish = budget === undefined ? `a call of ${what}` : `more of ${partsOfRule(budget.rule).name}`;
+  const request = `request ${id} of agent ${agent} for ${wish}`;
+  const placed = { namespace, type: 'Normal' } as const;
+  if (state === 'open')
+    return { ...placed, reason: 'ApprovalRequested', message: `${request} waits: kubectl flyball approvals` };
+  return state === 'denied'
+    ? { ...placed, reason: 'ApprovalDenied', message: `${by} denied ${request}` }
+    : { ...placed, reason: 'ApprovalGranted', message: `${by} approved ${request}` };
+}
+
+function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' }>): PlacedEvent {
+  const { name, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const budget = `${name} for ${describeKey(withoutPeople(valuesOf(per, action.bucket.key)))}`;
+  const amount = describeAmount(unit, units);
+  const { reason, did } = {
+    add: { reason: 'BudgetToppedUp', did: `added ${amount} to ${budget}` },
+    reset: { reason: 'BudgetReset', did: `reset ${budget}, which added ${amount}` },
+    undo: { reason: 'BudgetTakenBack', did: `took back ${amount} from ${budget}` },
+  }[action.kind];
+  const message = `${action.by} ${did}${action.reason && `: ${action.reason}`}`;
+  return { namespace: namespaceOfBucket(action.bucket), type: 'Normal', reason, message };
+}
+
+function withoutPeople(parts: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(parts).map(([part, value = '']) => [
+      part,
+      part === 'user' || part === 'session' ? '(hidden)' : value,
+    ]),
+  );
+}
