@@ -60,6 +60,9 @@ export interface Admin {
  */
 export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
 
+/** A replica needs no confirmation code, so there `stop` also lifts stops. */
+export type ReplicaAdmin = Omit<Admin, 'resume'>;
+
 export type AdminAction = keyof Admin;
 export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];
 export type OutputOf<Action extends AdminAction> = Awaited<ReturnType<Admin[Action]>>;

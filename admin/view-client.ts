@@ -86,7 +86,7 @@ function send(url: URL, sent: RequestOptions): Promise<IncomingMessage> {
 }
 
 /** A reviver for JSON.parse that makes keys and strings printable. */
-function printable(_: string, value: unknown): unknown {
+export function printable(_: string, value: unknown): unknown {
   if (typeof value === 'string') return toPrintable(value, MAX_TEXT);
   if (!isMap(value)) return value;
   return Object.fromEntries(

@@ -1,6 +1,7 @@
 // One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
 // policy-flow.ts has the path of policies.
 
+import type { ReplicaAdmin } from '../admin/admin.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { readClock } from '../runtime/clock.ts';
@@ -16,7 +17,7 @@ import { ReplicaNotices } from './notices/replica-notices.ts';
 import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { PageData } from './page/page-data.ts';
 import { PolicyFlow } from './policy-flow.ts';
-import { createReplicaAdmin, type ReplicaAdmin } from './replica-admin.ts';
+import { createReplicaAdmin } from './replica-admin.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import { OwnedShards } from './shards/owned-shards.ts';

@@ -1,6 +1,6 @@
 // What people do at a control plane, through any of its replicas.
 
-import type { Admin } from '../admin/admin.ts';
+import type { ReplicaAdmin } from '../admin/admin.ts';
 import type { ApprovalKeeper } from '../admin/approval-keeper.ts';
 import { findBudgets, isNamed } from '../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
@@ -11,9 +11,6 @@ import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUse } from './shards/use-table.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
 
-/** A replica needs no confirmation code, so `stop` also lifts stops. Methods reject with the Problems of the store. */
-export type ReplicaAdmin = Omit<Admin, 'resume'>;
-
 type Stores = {
   readonly stops: ReplicaStops;
   readonly approvals: { readonly keeper: ApprovalKeeper };
@@ -22,7 +19,7 @@ type Stores = {
   readonly pageData: Pick<ReplicaAdmin, 'agents'>;
 };
 
-/** Reads `budgetRules` again for each search. */
+/** Reads `budgetRules` again for each search. Methods reject with the Problems of the store. */
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,

@@ -1,7 +1,7 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
-import { adminRoutes } from '../admin/admin.ts';
+import { adminRoutes, type ReplicaAdmin } from '../admin/admin.ts';
 import type { NoticeSettings } from '../common/notices/notice-settings.ts';
 import type { PriceSettings } from '../common/prices/price-settings.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
@@ -74,6 +74,7 @@ export type RunningReplica = {
   /** A snapshot of the replica's state. */
   readonly state: ReplicaState;
   readonly pageSource: PageSource;
+  readonly admin: ReplicaAdmin;
   /** Frees everything that this sidecar instance holds. Call it only if the instance is certainly dead. */
   markDead(instance: string): void;
   /** Releases all claims and shuts down gracefully. Never rejects. */
@@ -159,6 +160,7 @@ async function start(
     healthPort: health.port,
     approvalPort,
     pageSource: replica.pageSource,
+    admin: replica.admin,
     get state() {
       return replica.state;
     },

@@ -4,6 +4,7 @@ import type { PersonAnswer } from '../../core/approvals/approval.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
+import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
 import { describeAnswer, describeApproval } from './approval-lines.ts';
 import { machineApprovals } from './machine-approvals.ts';
@@ -56,12 +57,13 @@ export const approvals = adminCommand({
     table: { ...LIST_FLAGS, ...CONTROL },
   },
   kubectl: {
-    usage: ['approvals [--history] [--json]'],
+    usage: ['approvals [-n NAMESPACE | -A] [--history] [--json]'],
     description: LISTS,
-    examples: [['kubectl flyball approvals', 'of all namespaces']],
-    table: LIST_FLAGS,
+    examples: [['kubectl flyball approvals', 'of all namespaces that you may see']],
+    table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  run: async ({ settings: { history, json }, words: [word], terminal }, at) => {
+  run: async ({ settings, words: [word], terminal }, at) => {
+    const { history, json } = settings;
     if (word !== undefined)
       throw new Problem(
         'INVALID',
@@ -76,6 +78,7 @@ export const approvals = adminCommand({
         for (const each of all) terminal.out(`${json ? JSON.stringify(each) : describeApproval(each)}\n`);
         return EXIT.ok;
       },
+      namespaceOf(settings),
     );
   },
 });
@@ -92,10 +95,12 @@ export const approve = adminCommand({
     table: { ...AMOUNT_FLAG, ...CONTROL },
   },
   kubectl: {
-    usage: ['approve ID [--amount N]'],
+    usage: ['approve ID [-n NAMESPACE | -A] [--amount N]'],
     description: APPROVES,
-    examples: [['kubectl flyball approve 3f9a1c2e07', 'it needs the right to forward ports to an operator']],
-    table: AMOUNT_FLAG,
+    examples: [
+      ['kubectl flyball approve 3f9a1c2e07', 'it needs the role admin in the namespace of the request'],
+    ],
+    table: { ...NARROWING_FLAGS, ...AMOUNT_FLAG },
   },
   run: (invocation, at) => answer(invocation, at, { isYes: true, amount: invocation.settings.amount }),
 });
@@ -112,16 +117,21 @@ export const deny = adminCommand({
     table: CONTROL,
   },
   kubectl: {
-    usage: ['deny ID'],
+    usage: ['deny ID [-n NAMESPACE | -A]'],
     description: DENIES,
     examples: [['kubectl flyball deny 3f9a1c2e07', 'the agent is notified that a person denied the request']],
-    table: {},
+    table: NARROWING_FLAGS,
   },
   run: (invocation, at) => answer(invocation, at, { isYes: false }),
 });
 
 async function answer(
-  { words, rest, terminal }: Pick<Invocation<never>, 'words' | 'rest' | 'terminal'>,
+  {
+    settings,
+    words,
+    rest,
+    terminal,
+  }: Pick<Invocation<never>, 'words' | 'rest' | 'terminal'> & { readonly settings: object },
   at: Target,
   given: Pick<PersonAnswer, 'isYes' | 'amount'>,
 ): Promise<number> {
@@ -144,6 +154,7 @@ async function answer(
       );
       return EXIT.problems;
     },
+    namespaceOf(settings),
   );
 }
 

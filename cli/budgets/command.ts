@@ -3,6 +3,7 @@
 import { quoted } from '../../core/stops/target-words.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
+import { namespaceFlags } from '../command/namespace-flags.ts';
 import { checkHasState } from '../command/state-folder.ts';
 import { adminCommand, controlFlag } from '../command/target.ts';
 import {
@@ -27,7 +28,9 @@ const PLACE = {
 } as const;
 
 /** The flags that only one of the programs has. */
-type Place = { readonly [Flag in 'state' | 'pid' | 'namespace']?: string | undefined };
+type Place = { readonly [Flag in 'state' | 'pid' | 'namespace']?: string | undefined } & {
+  readonly allNamespaces?: boolean;
+};
 
 export const budget = adminCommand({
   name: 'budget',
@@ -45,8 +48,8 @@ export const budget = adminCommand({
     table: { ...BUDGET_FLAGS, ...PLACE },
   },
   kubectl: {
-    usage: toUsage('[-n NAMESPACE]'),
-    description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. It needs the right to forward ports to an operator.`,
+    usage: toUsage('[-n NAMESPACE | -A]'),
+    description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. That needs cluster-wide rights, and any other the role admin.`,
     examples: [
       [
         'kubectl flyball budget add team/day 50 --agent researcher -n team-a',
@@ -56,29 +59,31 @@ export const budget = adminCommand({
     ],
     table: {
       ...BUDGET_FLAGS,
-      namespace: {
-        flag: '--namespace',
-        short: '-n',
-        parser: string('NAME'),
-        doc: 'The namespace of POLICY/LIMIT; by default that of the context.',
-      },
+      ...namespaceFlags(
+        'The namespace of POLICY/LIMIT; by default that of the context. For history: only this one.',
+        'Look for POLICY/LIMIT in all namespaces that you may see. For history it is the default.',
+      ),
     },
   },
   run: async ({ settings, words, rest, terminal }, at) => {
     const wish = readBudgetArguments([...words, ...rest], settings);
-    const { state, pid, namespace: given }: Place = settings;
+    const { state, pid, namespace: given, allNamespaces }: Place = settings;
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(value)}`],
     );
     if (places.length > 1) throw new Problem('INVALID', 'give only one of --control, --state and --pid');
     checkHasState(state, 'leave it out, or choose the running process with --pid PID');
-    const [namespace, by] = await Promise.all([given ?? at.namespace(), at.user()]);
+    const [namespace, by] = await Promise.all([
+      allNamespaces ? undefined : (given ?? at.namespace()),
+      at.user(),
+    ]);
     const isShort = namespace !== undefined && wish.limit.split('/').length === 2;
     const limit = isShort ? `${namespace}/${wish.limit}` : wish.limit;
     const toCommand = (typed: string): string => `${at.program} budget ${typed}${places.join('')}`;
     return at.withAdmin(
       () => machineBudgets(terminal, { state, pid }),
       (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...wish, limit }, settings),
+      wish.verb === 'history' ? given : /^([^/]+)\/[^/]+\//.exec(limit)?.[1],
     );
   },
 });

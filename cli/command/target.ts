@@ -20,10 +20,14 @@ export type Target = {
   user(): Promise<string>;
   /** The namespace of kubectl's context. Only a cluster has one. */
   namespace(): Promise<string | undefined>;
-  /** Calls `use` with the control plane, or on this machine with what `onMachine` makes. Resolves to its exit code. */
+  /**
+   * Calls `use` with the control plane, or on this machine with what `onMachine` makes. Resolves to its exit code.
+   * In a cluster, `namespace` narrows what it lists and answers.
+   */
   withAdmin<LocalAdmin>(
     onMachine: () => LocalAdmin,
     use: (admin: LocalAdmin | Admin) => Promise<number>,
+    namespace?: string,
   ): Promise<number>;
 };
 

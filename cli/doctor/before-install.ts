@@ -199,10 +199,15 @@ export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
 /** The names of the cluster-scoped resources that the chart creates, by kind. */
 export function clusterNamesOf(release: string): Readonly<Record<string, readonly string[]>> {
   return {
-    CustomResourceDefinition: ['clusterratelimitpolicies.flyball.dev', 'ratelimitpolicies.flyball.dev'],
-    ClusterRole: [release, `${release}-edit`, `${release}-view`],
-    ClusterRoleBinding: [release],
+    CustomResourceDefinition: [
+      'adminrequests.flyball.dev',
+      'clusterratelimitpolicies.flyball.dev',
+      'ratelimitpolicies.flyball.dev',
+    ],
+    ClusterRole: [release, `${release}-admin-requests`, `${release}-edit`, `${release}-view`],
+    ClusterRoleBinding: [release, `${release}-admin-requests`],
     MutatingWebhookConfiguration: [release],
+    ValidatingWebhookConfiguration: [release],
     ValidatingAdmissionPolicy: [`${release}-enforce`],
     ValidatingAdmissionPolicyBinding: [`${release}-enforce`],
   };

@@ -1,18 +1,18 @@
 // `kubectl flyball agents`.
 
 import { type AgentRecord, RECORD_DAYS } from '../../admin/agent-record.ts';
-import { adminClient } from '../../admin/client.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { boolean } from '../../runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
+import { namespaceFlags } from '../command/namespace-flags.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
-import { withReadyOperator } from './ready-operator.ts';
+import { withClusterAdmin } from './cluster-admin.ts';
 
 export const clusterAgents = clusterCommand({
   name: 'agents',
@@ -30,19 +30,7 @@ export const clusterAgents = clusterCommand({
     ],
   ],
   table: {
-    namespace: {
-      flag: '--namespace',
-      short: '-n',
-      parser: string('NAMESPACE'),
-      doc: 'By default that of the context.',
-    },
-    allNamespaces: {
-      flag: '--all-namespaces',
-      short: '-A',
-      parser: boolean(),
-      default: 'false',
-      doc: 'All that you may see.',
-    },
+    ...namespaceFlags('By default that of the context.', 'All that you may see.'),
     json: {
       flag: '--json',
       parser: boolean(),
@@ -58,7 +46,7 @@ export const clusterAgents = clusterCommand({
     const namespace = settings.allNamespaces
       ? undefined
       : (settings.namespace ?? (await kubectl.currentNamespace()));
-    const agents = await withReadyOperator(kubectl, (health) => adminClient(health).agents(namespace));
+    const agents = await withClusterAdmin(kubectl, namespace, (admin) => admin.agents(namespace));
     const lines = () => agentLines(agents, namespace, createClock().wallMs(), outStyle(terminal));
     terminal.out(settings.json ? toJsonText(agents) : `${lines().join('\n')}\n`);
     return EXIT.ok;

@@ -1,16 +1,47 @@
 // Makes the commands of `kubectl flyball`.
 
-import { adminClient } from '../../admin/client.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { Problem } from '../../runtime/problem.ts';
 import type { SettingsTable } from '../../runtime/settings.ts';
 import type { Command } from '../command/command.ts';
+import { namespaceFlags } from '../command/namespace-flags.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import type { AdminCommand } from '../command/target.ts';
+import { withClusterAdmin } from './cluster-admin.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
-import { withReadyOperator } from './ready-operator.ts';
 
-/** Wraps a command: a thrown Problem is printed, and sets the exit code. */
+const OF_INSTALLATION = namespaceFlags(
+  'Rejected: this command concerns the whole installation.',
+  'The default: this command concerns the whole installation.',
+);
+
+const OF_ONE_NAMESPACE = {
+  allNamespaces: { ...OF_INSTALLATION.allNamespaces, doc: 'Rejected: this command works on one namespace.' },
+};
+
+/**
+ * Wraps a command: a thrown Problem is printed, and sets the exit code. Every command gets -n and -A. One whose table
+ * has neither concerns the whole installation, and one that has only -n works on one namespace.
+ */
 export function clusterCommand<Table extends SettingsTable>(command: Command<Table>): Command<Table> {
-  return reportingProblems('kubectl flyball', command);
+  const has = (short: string): boolean => Object.values(command.table).some((row) => row.short === short);
+  const ofOne = has('-A') ? {} : OF_ONE_NAMESPACE;
+  const table = { ...command.table, ...(has('-n') ? ofOne : OF_INSTALLATION) };
+  const run: typeof command.run = (invocation) => {
+    const isGiven = (short: string): boolean =>
+      Object.entries<SettingsTable[string]>(table).some(
+        ([name, row]) =>
+          row.short === short && invocation.given.has(name) && mapOf(invocation.settings)[name],
+      );
+    if (isGiven('-n') && isGiven('-A'))
+      throw new Problem('INVALID', '-n does not go with -A: give one of them');
+    if (isGiven('-n') && !has('-n'))
+      throw new Problem('INVALID', 'this command concerns the whole installation: leave -n out');
+    if (isGiven('-A') && has('-n') && !has('-A'))
+      throw new Problem('INVALID', 'this command works on one namespace: give -n instead of -A');
+    return command.run(invocation);
+  };
+  return reportingProblems('kubectl flyball', { ...command, table, run });
 }
 
 /** The command that `flyball` has too, with the cluster as its target. */
@@ -28,7 +59,7 @@ export function inCluster({ definition }: AdminCommand<SettingsTable, SettingsTa
         program: 'kubectl flyball',
         user: () => kubectl.currentUser(),
         namespace: () => kubectl.currentNamespace(),
-        withAdmin: (_, use) => withReadyOperator(kubectl, (health) => use(adminClient(health))),
+        withAdmin: (_, use, namespace) => withClusterAdmin(kubectl, namespace, use),
       });
     },
   });

@@ -3,6 +3,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { NARROWING_FLAGS } from '../command/namespace-flags.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
 import { CHECKS, diagnose, runChecks } from '../doctor/checks.ts';
 import { reportFindings } from '../doctor/report.ts';
@@ -43,6 +44,10 @@ export const clusterDoctor = clusterCommand({
       ...NAMESPACE_SETTING,
       default: 'flyball',
       doc: 'With --before-install: where it will be installed.',
+    },
+    allNamespaces: {
+      ...NARROWING_FLAGS.allNamespaces,
+      doc: 'The default: the doctor checks the whole cluster.',
     },
     release: {
       flag: '--release',

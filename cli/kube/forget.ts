@@ -1,6 +1,7 @@
 // `kubectl flyball forget`.
 
 import { Problem } from '../../runtime/problem.ts';
+import { namespaceFlags } from '../command/namespace-flags.ts';
 import { forget, forgetAt, INSTANCE_SETTING } from '../control/forget.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
@@ -11,12 +12,17 @@ export const clusterForget = clusterCommand({
   summary: forget.summary,
   group: 'operate',
   exitCodes: { 1: 'the sidecar is connected or unknown, or several have this name' },
-  usage: ['forget NAMESPACE/POD [--instance ID]'],
+  usage: ['forget (NAMESPACE/POD | POD -n NAMESPACE) [--instance ID]'],
   description: `${forget.description} It needs the right to forward ports to an operator.`,
   examples: [['kubectl flyball forget agents/code-review-7d9f8', 'its node is off for good']],
-  table: { instance: INSTANCE_SETTING, ...KUBECTL_SETTINGS },
+  table: {
+    ...namespaceFlags('The namespace of POD.', 'The default: NAMESPACE/POD may be in any namespace.'),
+    instance: INSTANCE_SETTING,
+    ...KUBECTL_SETTINGS,
+  },
   run: async ({ settings, words, terminal }) => {
-    const [sidecar = ''] = words;
+    const [word = ''] = words;
+    const sidecar = settings.namespace === undefined ? word : `${settings.namespace}/${word}`;
     if (words.length > 1 || !/^[^/]+\/./.test(sidecar))
       throw new Problem('INVALID', 'name one sidecar as NAMESPACE/POD, as kubectl flyball doctor shows it');
     return withReadyOperator(new Kubectl(settings), (health) =>

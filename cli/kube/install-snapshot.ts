@@ -18,7 +18,7 @@ export const CHART_TYPES = {
       `clusterrolebindings.${RBAC}`,
     ],
     ...[`mutatingwebhookconfigurations.${ADMISSION}`, `validatingadmissionpolicies.${ADMISSION}`],
-    `validatingadmissionpolicybindings.${ADMISSION}`,
+    ...[`validatingadmissionpolicybindings.${ADMISSION}`, `validatingwebhookconfigurations.${ADMISSION}`],
   ],
   namespaced: [
     ...[

@@ -117,8 +117,6 @@ const MAX_LINE = 8_192;
 
 async function toRequest(kubectl: Kubectl, settings: Page['settings']): Promise<LinkRequest> {
   const { allNamespaces, namespace } = settings;
-  if (allNamespaces && namespace !== undefined)
-    throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
   const named = allNamespaces ? undefined : (namespace ?? (await kubectl.currentNamespace()));
   const namespaces = named?.split(',').map((each) => each.trim());
   const { status } = mapOf(JSON.parse(await kubectl.run('auth', 'whoami', '-o', 'json')));

@@ -1,25 +1,48 @@
 // Forwards the health port of one ready operator to this machine.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
 import { OPERATOR_PORTS } from '../doctor/components.ts';
 import { findInstallation } from './installation.ts';
 import type { Kubectl } from './kubectl.ts';
-import { withPortForward } from './port-forward.ts';
+import { PortForward } from './port-forward.ts';
 
 /**
  * Calls `use` with the operator's health address and NAMESPACE/NAME. Rejects with a Problem (UNAVAILABLE) if none is
- * ready.
+ * ready. If the user may not find or reach one, `ifForbidden` is called instead.
  */
 export async function withReadyOperator<T>(
   kubectl: Kubectl,
   use: (health: URL, pod: string) => Promise<T>,
+  ifForbidden: (message: string) => Promise<T> = refuse,
 ): Promise<T> {
+  let opened: Awaited<ReturnType<typeof open>>;
+  try {
+    opened = await open(kubectl);
+  } catch (error) {
+    const { message } = toProblem(error);
+    if (/forbidden/i.test(message)) return ifForbidden(message);
+    throw error;
+  }
+  try {
+    return await use(opened.forward.addressOf(OPERATOR_PORTS.health), opened.pod);
+  } finally {
+    opened.forward.close();
+  }
+}
+
+async function open(kubectl: Kubectl): Promise<{ readonly forward: PortForward; readonly pod: string }> {
   const { pods } = await findInstallation(kubectl);
   const pod = pods.find(({ status }) => status?.containerStatuses?.every(({ ready }) => ready));
   if (pod === undefined)
     throw new Problem('UNAVAILABLE', 'no operator is ready: kubectl flyball doctor says why');
   const { namespace, name } = pod.metadata;
-  return withPortForward(kubectl, { namespace, name, ports: [OPERATOR_PORTS.health] }, (forward) =>
-    use(forward.addressOf(OPERATOR_PORTS.health), `${namespace}/${name}`),
+  const forward = await PortForward.open(kubectl, { namespace, name, ports: [OPERATOR_PORTS.health] });
+  return { forward, pod: `${namespace}/${name}` };
+}
+
+function refuse(message: string): never {
+  throw new Problem(
+    'FORBIDDEN',
+    `this needs the right to forward ports to an operator: ask a cluster administrator (${message})`,
   );
 }

@@ -2,20 +2,18 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
+import { namespaceFlags } from '../command/namespace-flags.ts';
 import { OPERATOR_PORTS } from '../doctor/components.ts';
 import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopWatch } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
-import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
+import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { NamespaceSidecars } from './namespace-sidecars.ts';
 import { namespacePage } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
 const TABLE = {
-  namespace: {
-    ...NAMESPACE_SETTING,
-    doc: 'Only this namespace, as its sidecars see it; by default the whole cluster.',
-  },
+  ...namespaceFlags('Only this namespace, as its sidecars see it.', 'The whole cluster; the default.'),
   ...SHOWN_SETTINGS,
   ...KUBECTL_SETTINGS,
 } as const;
@@ -24,7 +22,7 @@ export const clusterTop = clusterCommand({
   name: 'top',
   summary: 'live use: shared limits, and the share of each sidecar',
   group: 'observe',
-  usage: ['top [-n NAMESPACE] [--once] [--json]'],
+  usage: ['top [-n NAMESPACE | -A] [--once] [--json]'],
   description:
     'Shows the limits that the pods of the cluster share, the most used first: their usage, the share of each sidecar, and\n' +
     'the disconnected sidecars. It refreshes every second until Ctrl-C. It queries every operator through ports that kubectl forwards.\n' +

@@ -1,6 +1,7 @@
 // `stop`, `resume` and `stops`.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
+import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import { MAX_STOPS } from '../../operator/stops/stop-register.ts';
@@ -8,6 +9,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
+import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { outStyle } from '../command/output-style.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -25,13 +27,7 @@ const CLUSTER_TARGET_FLAGS = {
     ...TARGET_FLAGS.namespace,
     doc: 'The namespace; by default that of the context. Alone: all of its agents.',
   },
-  allNamespaces: {
-    flag: '--all-namespaces',
-    short: '-A',
-    parser: boolean(),
-    default: 'false',
-    doc: 'In every namespace.',
-  },
+  allNamespaces: { ...NARROWING_FLAGS.allNamespaces, doc: 'In every namespace.' },
 } as const;
 
 const LIST_FLAGS = {
@@ -66,8 +62,8 @@ export const stop = adminCommand({
     usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
     description:
       'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
-      'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to\n' +
-      'an operator; others write the field `stops` of a policy. More: docs/guides/stops-and-runaways.md.',
+      'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the role admin in the\n' +
+      'namespace; -A and --everything need cluster-wide rights. More: docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [
@@ -98,6 +94,7 @@ export const stop = adminCommand({
         );
         return EXIT.ok;
       },
+      namespaceOfStop({ target, by }),
     );
   },
 });
@@ -120,7 +117,7 @@ export const resume = adminCommand({
     usage: ['resume TARGET [-n NAMESPACE | -A]'],
     description:
       'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
-      'policy is lifted by editing the policy.',
+      'policy is lifted by editing the policy. Only cluster-wide rights lift a stop that was made with them.',
     examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
     table: CLUSTER_TARGET_FLAGS,
   },
@@ -148,6 +145,7 @@ export const resume = adminCommand({
           terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target, at)}\n`);
         return isLifted ? EXIT.ok : EXIT.problems;
       },
+      namespaceOfStop({ target, by }),
     );
   },
 });
@@ -163,13 +161,14 @@ export const stops = adminCommand({
     table: { ...LIST_FLAGS, ...CONTROL },
   },
   kubectl: {
-    usage: ['stops [--history] [--json]'],
+    usage: ['stops [-n NAMESPACE | -A] [--history] [--json]'],
     description:
-      'Lists the stops that commands have made, in all namespaces. Stops of a policy are in its field `stops`.',
+      'Lists the stops that commands have made, in all namespaces that you may see. Stops of a policy are in its field `stops`.',
     examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
-    table: LIST_FLAGS,
+    table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  run: async ({ settings: { history, json }, words, terminal }, at) => {
+  run: async ({ settings, words, terminal }, at) => {
+    const { history, json } = settings;
     if (words.length > 0)
       throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: ${at.program} stop`);
     return at.withAdmin(
@@ -184,6 +183,7 @@ export const stops = adminCommand({
         else terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${placeOf(at)}\n`);
         return EXIT.ok;
       },
+      namespaceOf(settings),
     );
   },
 });
@@ -211,8 +211,6 @@ async function readSubject(
   at: Target,
 ): Promise<Pick<StopAction, 'target' | 'by'>> {
   const named = readTarget(flags, words);
-  if (flags.allNamespaces && named.namespace !== undefined)
-    throw new Problem('INVALID', '--all-namespaces does not go with --namespace: give one of them');
   const isPlaced = flags.everything || flags.allNamespaces || named.namespace !== undefined;
   const [namespace, by] = await Promise.all([isPlaced ? undefined : at.namespace(), at.user()]);
   return { target: namespace === undefined ? named : { ...named, namespace }, by };

@@ -23,7 +23,10 @@ export function reaches(reach: NamespaceScope, namespace: string | undefined): b
 /**
  * Whether data of this namespace is shown. A viewer who may read cluster-wide data sees it with any chosen namespace.
  */
-export function sees({ reads, shown }: ViewerContext, namespace: string | undefined): boolean {
+export function sees(
+  { reads, shown }: Pick<ViewerContext, 'reads' | 'shown'>,
+  namespace: string | undefined,
+): boolean {
   return namespace === undefined ? reads === 'all' : reaches(shown, namespace);
 }
 

@@ -128,6 +128,11 @@ page:
   # is set, the NetworkPolicy opens the port. [address]
   url: ''
 
+# Commands of kubectl flyball without a forwarded port: see docs/kubernetes/security.md#who-may-use-kubectl-flyball.
+adminRequests:
+  # Groups that may send them. Each user still needs rights on policies. [texts]
+  groups: ['system:authenticated']
+
 # The webhook for approval requests: see docs/reference/api.md#approval-webhook.
 approvals:
   # Name of a Secret whose entry `keys` signs requests and answers. If it is set, the Service accepts signed answers on

@@ -1,9 +1,11 @@
 // The RBAC permissions of an operator. The chart grants exactly these, and an operator checks them at startup.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
+import { ADMIN_REQUEST_PLURAL } from './admin/admin-request.ts';
 import { uninstallHookOf } from './admission/uninstall-admission.ts';
 import type { ApiClient } from './api/api-client.ts';
 import { secretsOf } from './certificates/owner-reference.ts';
@@ -48,6 +50,20 @@ const REVIEW_ACCESS: Right = {
   verbs: ['create'],
 };
 
+/** Optional too. Without them, `kubectl flyball` needs a forwarded port. */
+function adminRequestRights(service: string): readonly Right[] {
+  return [
+    { group: 'flyball.dev', resources: [ADMIN_REQUEST_PLURAL], verbs: ['get', 'list', 'delete'] },
+    { group: 'flyball.dev', resources: [`${ADMIN_REQUEST_PLURAL}/status`], verbs: ['update'] },
+    {
+      group: 'admissionregistration.k8s.io',
+      resources: ['validatingwebhookconfigurations'],
+      names: [service],
+      verbs: ['get', 'patch'],
+    },
+  ];
+}
+
 /** The permissions for these settings. Some clusters require `delete` on an object to set its owner references. */
 export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Rights {
   const policies = Object.values(POLICY_PLURALS);
@@ -65,6 +81,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: '', resources: ['events'], verbs: ['create'] },
       { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
       REVIEW_ACCESS,
+      ...adminRequestRights(service),
       {
         group: 'admissionregistration.k8s.io',
         resources: ['mutatingwebhookconfigurations'],
@@ -89,9 +106,10 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 /** Rejects with a Problem: FORBIDDEN names everything that is missing, the others are those of the API server. */
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
+  const optional = [READ_BOUNDS, READ_NODES, LIST_NETWORK_POLICIES, REVIEW_ACCESS, ...adminRequestRights(installed.service)];
   const wanted = [
     ...cluster
-      .filter((right) => ![READ_BOUNDS, READ_NODES, LIST_NETWORK_POLICIES, REVIEW_ACCESS].includes(right))
+      .filter((right) => !optional.some((each) => isDeepStrictEqual(each, right)))
       .flatMap((right) => toQuestions(right)),
     // Earlier charts have no uninstall hook.
     ...own

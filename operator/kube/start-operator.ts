@@ -14,6 +14,7 @@ import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
 import type { Store } from '../store/store.ts';
 import { recordAdminEvent } from './admin/admin-events.ts';
+import { AdminRequests } from './admin/admin-requests.ts';
 import { serveWebhooks, type WebhookParts } from './admission/webhooks.ts';
 import type { ApiAddress } from './api/api-address.ts';
 import { ApiClient } from './api/api-client.ts';
@@ -52,6 +53,9 @@ const LEAVE_GRACE_MS = 20_000;
 
 /** The interval between two searches for dead pods. */
 const DEAD_SEARCH_MS = 2_500;
+
+/** The interval between two searches for old admin requests. */
+const ADMIN_SWEEP_MS = 30_000;
 
 /** The dependencies that all parts share. */
 type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
@@ -102,9 +106,10 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const telemetry = createTelemetry(clock);
   const metrics = createInstruments(OPERATOR_METRICS, telemetry);
   await exportOwnMetrics(parts, telemetry, foundation);
+  const adminRequests = openAdminRequests(watch, foundation);
   // The webhooks start first: a replica must not become ready before it serves them.
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
-  await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates });
+  await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates, adminRequests });
   const page = toPage(settings, { ...foundation, store, certificates, watch });
   await endStartProbes();
   const replica = await startReplica(
@@ -125,6 +130,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
     },
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
+  adminRequests.admin = replica.admin;
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
@@ -141,6 +147,15 @@ function toPage(
     secrets: () => parts.certificates.secrets,
     namespaces: () => [...parts.watch.namespaceLabels.keys()],
   });
+}
+
+function openAdminRequests(watch: ClusterWatch, foundation: Foundation): AdminRequests {
+  const requests = new AdminRequests({ ...foundation, namespaces: () => [...watch.namespaceLabels.keys()] });
+  // Earlier charts have neither the resource nor the right.
+  const failed = (error: unknown): void => foundation.log.debug('admin requests were not deleted', { error });
+  const stop = repeat(ADMIN_SWEEP_MS, () => requests.sweep(), failed);
+  foundation.lifecycle.onStop('admin requests', stop, 0);
+  return requests;
 }
 
 function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): void {

@@ -1,5 +1,6 @@
 // The queries and actions of the web page at a replica.
 
+import type { ReplicaAdmin } from '../../admin/admin.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
@@ -13,7 +14,6 @@ import type { PageSource } from '../../page/server/page-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { entriesOf } from '../registry/audit-log.ts';
 import { AUDIT_PREFIX, type PolicyChange } from '../registry/registry-layout.ts';
-import type { ReplicaAdmin } from '../replica-admin.ts';
 import type { ReplicaState } from '../replica-state.ts';
 import type { Store } from '../store/store.ts';
 import type { ActivityBoard } from './activity-board.ts';

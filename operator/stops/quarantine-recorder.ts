@@ -19,7 +19,12 @@ export class QuarantineRecorder {
   #last = Promise.resolve();
   #waiting = 0;
 
-  constructor(register: StopRegister, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>, listener: AdminListener = {}) {
+  constructor(
+    register: StopRegister,
+    clock: Pick<Clock, 'wallMs'>,
+    log: Pick<Log, 'warn'>,
+    listener: AdminListener = {},
+  ) {
     this.#register = register;
     this.#clock = clock;
     this.#log = log;

@@ -4,7 +4,13 @@
 // stop hold everywhere without etcd. It writes the stop as soon as there is room.
 
 import { checkProtection } from '../../admin/rights.ts';
-import { activeAt, applyAction, findProtected, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
+import {
+  activeAt,
+  applyAction,
+  findProtected,
+  isSameTarget,
+  type StopAction,
+} from '../../core/stops/stop-action.ts';
 import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
@@ -34,7 +40,9 @@ export class ReplicaStops {
     const end = this.#register.watch((list) => {
       this.#stored = list;
       // A stop that was stored with cluster-wide rights wins over an unsaved one with fewer.
-      this.#unsaved = this.#unsaved.filter((stop) => !isStored(stop, list) && !findProtected(list.stops, stop));
+      this.#unsaved = this.#unsaved.filter(
+        (stop) => !isStored(stop, list) && !findProtected(list.stops, stop),
+      );
       if (this.#unsaved.length === 0 && list.revision > this.#revision) this.#revision = 0;
       if (this.#revision === 0) changed(list);
       else this.#publish();
@@ -113,5 +121,7 @@ export class ReplicaStops {
 /** Ends are stored in whole seconds, rounded up. */
 function isStored({ target, untilMs, rights }: StopAction, { stops }: StopList): boolean {
   const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
-  return stops.some((stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs && stop.rights === rights);
+  return stops.some(
+    (stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs && stop.rights === rights,
+  );
 }

@@ -129,7 +129,7 @@ describe('the chart', () => {
   });
 
   it('gives every namespaced object its namespace, and no other one', () => {
-    const clusterWide = /^(ClusterRole|CustomResourceDefinition|MutatingWebhook|ValidatingAdmission)/;
+    const clusterWide = /^(ClusterRole|CustomResourceDefinition|MutatingWebhook|Validating)/;
     for (const { kind, metadata } of render(...EVERYTHING)) {
       const namespace = clusterWide.test(kind) ? undefined : 'governance';
       expect(metadata.namespace, `${kind} ${metadata.name}`).toBe(namespace);

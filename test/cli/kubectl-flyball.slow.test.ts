@@ -123,6 +123,8 @@ describe('kubectl flyball', () => {
     [['audit', 'show'], 2, 'audit list or audit verify'],
     [['doctor', 'agents'], 2, 'unexpected argument "agents"'],
     [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
+    [['backup', 'save', 'file', '-n', 'x'], 2, 'concerns the whole installation'],
+    [['explain', 'pod', '-A'], 2, 'works on one namespace'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],
   ])('says what is wrong with %j', async (words, code, said) => {

@@ -68,6 +68,7 @@ export async function startWebhook(server: ApiServer): Promise<AdmissionServer> 
       '/pods': async () => ({}),
       '/policies': (request) => policies.admit(request),
       '/uninstall': async () => ({}),
+      '/admin': async () => ({}),
     },
   });
   const host = '127.0.0.1';

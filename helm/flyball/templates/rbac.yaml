@@ -57,6 +57,17 @@ rules:
 - apiGroups: [authorization.k8s.io]
   resources: [subjectaccessreviews]
   verbs: [create]
+# To answer the commands of users who may not forward a port.
+- apiGroups: [flyball.dev]
+  resources: [adminrequests]
+  verbs: [get, list, delete]
+- apiGroups: [flyball.dev]
+  resources: [adminrequests/status]
+  verbs: [update]
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingwebhookconfigurations]
+  resourceNames: [{{ .Release.Name }}]
+  verbs: [get, patch]
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations]
   resourceNames: [{{ .Release.Name }}]
@@ -131,3 +142,28 @@ rules:
 - apiGroups: [flyball.dev]
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+{{- with (.Values.adminRequests).groups }}
+---
+# Lets users send a command and read its reply. It allows no action: the operator checks their rights on policies.
+# Never add list or watch: only its random name keeps a reply secret.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $.Release.Name }}-admin-requests
+  labels: {{- include "flyball.labels" $ | nindent 4 }}
+rules:
+- apiGroups: [flyball.dev]
+  resources: [adminrequests]
+  verbs: [create, get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $.Release.Name }}-admin-requests
+  labels: {{- include "flyball.labels" $ | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $.Release.Name }}-admin-requests}
+subjects:
+{{- range . }}
+- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ quote . }}}
+{{- end }}
+{{- end }}

@@ -57,3 +57,18 @@ webhooks:
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /uninstall}}
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}}}
   objectSelector: {matchLabels: {app.kubernetes.io/name: flyball, app.kubernetes.io/component: uninstall}}
+---
+# Tells an operator who has sent an AdminRequest. It validates, because only then the object has its uid.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "flyball.labels" . | nindent 4 }}
+webhooks:
+- name: admin.flyball.dev
+  admissionReviewVersions: [v1]
+  sideEffects: NoneOnDryRun
+  timeoutSeconds: 20
+  failurePolicy: Fail
+  rules: [{apiGroups: [flyball.dev], apiVersions: ['*'], operations: [CREATE], resources: [adminrequests]}]
+  clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /admin}}

@@ -12,6 +12,7 @@ import {
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../inject/namespace-bounds.ts';
+import type { AdminRequests } from '../admin/admin-requests.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { repeat } from '../api/repeat.ts';
@@ -50,6 +51,7 @@ export type WebhookParts = {
   readonly deletions: Deletions;
   readonly events: Events;
   readonly metrics: OperatorMetrics;
+  readonly adminRequests: AdminRequests;
 };
 
 /** How often CA bundles are distributed to namespaces. A new pod also triggers that for its namespace. */
@@ -95,6 +97,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
       '/pods': (request) => pods.admit(request),
       '/policies': (request) => changes.admit(request),
       '/uninstall': (request) => admitUninstall(request, parts),
+      '/admin': (request) => parts.adminRequests.admit(request),
     },
   });
   await server.listen(settings.webhook);

@@ -95,6 +95,11 @@ export class TrustKeeper {
     const now = { trusted: certificates.trusted, atMs: clock.nowMs() };
     const isRecent = now.trusted === this.#corrected.trusted && now.atMs < this.#corrected.atMs + CORRECT_MS;
     const hasWebhooks = await trustWebhooks(client, settings.service, now.trusted, isRecent);
+    const validating = { kind: 'ValidatingWebhookConfiguration', name: settings.service } as const;
+    await setCaBundle(client, validating, now.trusted, isRecent).catch((error: unknown) => {
+      // Earlier charts do not grant the right, and have no such webhook.
+      if (toProblem(error).code !== 'FORBIDDEN') throw error;
+    });
     if (!isRecent) this.#corrected = now;
     if (this.#hasWebhooks && !hasWebhooks)
       log.error('no new pod gets a sidecar: there is no webhook configuration', { name: settings.service });
@@ -112,13 +117,25 @@ export class TrustKeeper {
  * by server-side apply. False if the configuration is missing: users delete it first when pods do not start. With
  * `sparesOthers`, any non-empty `caBundle` is accepted. Rejects with the Problems of the API server.
  */
-export async function trustWebhooks(
+export function trustWebhooks(
   client: Pick<ApiClient, 'send'>,
   name: string,
   trusted: string,
   sparesOthers = false,
 ): Promise<boolean> {
-  const path = `/apis/${API}/mutatingwebhookconfigurations/${name}`;
+  return setCaBundle(client, { kind: 'MutatingWebhookConfiguration', name }, trusted, sparesOthers);
+}
+
+async function setCaBundle(
+  client: Pick<ApiClient, 'send'>,
+  {
+    kind,
+    name,
+  }: { readonly kind: `${'Mutating' | 'Validating'}WebhookConfiguration`; readonly name: string },
+  trusted: string,
+  sparesOthers: boolean,
+): Promise<boolean> {
+  const path = `/apis/${API}/${kind.toLowerCase()}s/${name}`;
   const found = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
   if (found === undefined) return false;
   const webhooks = listOf(found.webhooks).map(mapOf);
@@ -138,7 +155,7 @@ export async function trustWebhooks(
       isMerge: true,
       body: {
         apiVersion: 'admissionregistration.k8s.io/v1',
-        kind: 'MutatingWebhookConfiguration',
+        kind,
         metadata: { resourceVersion, managedFields: others },
         webhooks: webhooks.map((webhook) => ({ name: webhook.name, clientConfig: { caBundle } })),
       },
@@ -146,6 +163,6 @@ export async function trustWebhooks(
     return true;
   } catch (error) {
     if (toProblem(error).code !== 'CONFLICT') throw error;
-    return trustWebhooks(client, name, trusted, sparesOthers);
+    return setCaBundle(client, { kind, name }, trusted, sparesOthers);
   }
 }

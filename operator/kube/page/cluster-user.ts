@@ -10,6 +10,11 @@ export type ClusterUser = {
   readonly extra: Readonly<Record<string, readonly string[]>>;
 };
 
+/** Whether the user is a pod. No pod may sign in: an agent whose account may edit its namespace would approve itself. */
+export function isPod({ extra }: ClusterUser): boolean {
+  return extra['authentication.kubernetes.io/pod-name'] !== undefined;
+}
+
 /** Undefined if there is no user name. */
 export function readClusterUser(userInfo: unknown): ClusterUser | undefined {
   const { username, uid, groups, extra } = mapOf(userInfo);

@@ -7,7 +7,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
-import { type ClusterUser, readClusterUser } from './cluster-user.ts';
+import { type ClusterUser, isPod, readClusterUser } from './cluster-user.ts';
 
 const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 2_000;
@@ -15,8 +15,6 @@ const MAX_REMEMBERED = 2_000;
 /** The burst of failed reviews, and the interval at which one more is allowed. */
 const MAX_MISSES = 20;
 const MISS_EVERY_MS = 500;
-
-const POD_NAME = 'authentication.kubernetes.io/pod-name';
 
 export class TokenUsers {
   readonly #client: Pick<ApiClient, 'send'>;
@@ -77,7 +75,6 @@ export class TokenUsers {
       });
     const { authenticated, user } = mapOf(status);
     const found = authenticated === true ? readClusterUser(user) : undefined;
-    // Reject pod tokens: an agent whose account may edit its namespace must not approve its own requests.
-    return found?.extra[POD_NAME] === undefined ? found : undefined;
+    return found === undefined || isPod(found) ? undefined : found;
   }
 }

@@ -21,7 +21,7 @@ export type UserRightsOptions = {
   namespaces(): readonly string[];
 };
 
-type Rights = Pick<Viewer, 'reads' | 'acts'>;
+export type Rights = Pick<Viewer, 'reads' | 'acts'>;
 
 /** The verbs on policies that a user needs: `list` to read, `update` to act. */
 type Verb = 'list' | 'update';
@@ -64,9 +64,27 @@ export class UserRights {
     });
   }
 
-  async #reach(key: string, user: ClusterUser, verb: Verb, within: NamespaceScope): Promise<NamespaceScope> {
-    const may = (namespace?: string, resource = POLICY_PLURALS.RateLimitPolicy): Promise<boolean> =>
+  /**
+   * The rights that matter for a request about one namespace, without a search of the others. Unlike a scope, it keeps
+   * cluster-wide rights. Rejects like `of`.
+   */
+  async about(user: ClusterUser, namespace: string): Promise<Rights> {
+    const here = await this.of(user, { namespaces: [namespace], mayAct: true });
+    const isClusterWide = async (verb: Verb): Promise<boolean> => {
+      const may = this.#may(user, verb);
+      return (await may()) && may(undefined, POLICY_PLURALS.ClusterRateLimitPolicy);
+    };
+    if (!(await isClusterWide('list'))) return here;
+    return { reads: 'all', acts: (await isClusterWide('update')) ? 'all' : here.acts };
+  }
+
+  #may(user: ClusterUser, verb: Verb) {
+    return (namespace?: string, resource = POLICY_PLURALS.RateLimitPolicy): Promise<boolean> =>
       this.#review(user, { group: 'flyball.dev', resource, verb, namespace });
+  }
+
+  async #reach(key: string, user: ClusterUser, verb: Verb, within: NamespaceScope): Promise<NamespaceScope> {
+    const may = this.#may(user, verb);
     const names = within === 'all' ? this.#options.namespaces() : [...within];
     if (!(await may())) return new Set(await this.#search(`${verb} ${key}`, names, may));
     const isAll = within === 'all' && (await may(undefined, POLICY_PLURALS.ClusterRateLimitPolicy));

@@ -133,6 +133,41 @@ it('actions at the same time lose none of each other, up to the bound', async ()
   expect(await one.act(actionOf({}))).toBe('done');
 });
 
+it('the rights of a namespace neither lift nor replace a stop of an earlier version, but lift its quarantine', async () => {
+  const keys = new MemoryKeys();
+  const [agent, runaway] = [
+    { namespace: 'a', agent: 'x' },
+    { namespace: 'a', runaway: '0000000a' },
+  ];
+  const at = '1970-01-01T00:00:00Z';
+  const stops = [
+    { act: 'stop', at, by: 'root', target: agent },
+    { act: 'stop', at, by: 'the policy p', target: runaway },
+  ];
+  const value = JSON.stringify({ revision: 1, stops });
+  await createMemoryStore(createClock(), keys).write(
+    [],
+    [{ kind: 'put', key: '/flyball/v1/stops/active', value }],
+  );
+  const register = createRegister(keys);
+  const rights = 'namespace';
+  for (const change of [{ kind: 'resume' }, { untilMs: 2_000 }] as const)
+    await expect(register.act(actionOf(agent, { ...change, rights }))).rejects.toThrow('Only cluster-wide');
+  expect(await register.act(actionOf(runaway, { kind: 'resume', rights }))).toBe('done');
+  expect(await register.stops()).toMatchObject([{ by: 'root' }]);
+});
+
+it('a stop with cluster-wide rights takes over that of a namespace, also while etcd is full', async () => {
+  const store = createMemoryStore(createClock(), world.keys);
+  const { admin } = await world.start(POLICY, { store });
+  const own = actionOf({ namespace: 'a' }, { rights: 'namespace' });
+  await admin.stop(own);
+  store.write = () => Promise.reject(new Problem('EXHAUSTED', 'etcd is full'));
+  expect(await admin.stop(actionOf(own.target, { by: 'root' }))).toEqual({ outcome: 'done', unsaved: true });
+  for (const kind of ['stop', 'resume'] as const)
+    await expect(admin.stop({ ...own, kind })).rejects.toThrow('this stop of root');
+});
+
 it('a sidecar keeps its stops when etcd is emptied, and takes the next action', async () => {
   const seen: string[][] = [];
   const sidecar = new ControlStops(undefined, SILENT, (stops) =>

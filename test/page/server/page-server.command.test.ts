@@ -247,6 +247,22 @@ describe('a viewer of one namespace', () => {
     expect(replies.map(({ status }) => status)).toEqual([200, 429, 200]);
   });
 
+  it('lifts a stop that was made with the rights of its namespace, and no other', async () => {
+    const stored = stopOf({ namespace: 'a', agent: 'of-earlier-version' });
+    const { root, as } = await startPage({ stops: [stored] });
+    const ann = as('ann');
+    await root.stop('a', 'of-root');
+    await ann.stop('a', 'of-ann');
+    const outcomes: Record<string, unknown> = {};
+    for (const { id, target, mayAct } of (await ann.overview()).blocked)
+      outcomes[String(target)] = [mayAct, (await ann.resume(id)).status];
+    expect(outcomes).toEqual({
+      'of-earlier-version': [false, 403],
+      'of-root': [false, 403],
+      'of-ann': [true, 200],
+    });
+  });
+
   it('changes nothing elsewhere with the ids of somebody who may, and a reader changes nothing at all', async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
@@ -326,10 +342,10 @@ describe('actions', () => {
 
   it('no stop replaces another, an undo lifts no later one, and a lifted one comes back as it was', async () => {
     const { root, as, clock, world } = await startPage();
-    const first = await root.stop('a', 'x');
-    expect(await as('ann').stop('a', 'x')).toEqual({
+    const first = await as('ann').stop('a', 'x');
+    expect(await root.stop('a', 'x')).toEqual({
       status: 409,
-      detail: 'root was first, and stopped it at 14:30.',
+      detail: 'ann was first, and stopped it at 14:30.',
     });
     const id = (await root.overview()).blocked[0]?.id;
     clock.advance(MINUTE);

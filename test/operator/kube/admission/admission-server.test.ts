@@ -25,6 +25,7 @@ beforeEach(async () => {
     handlers: {
       '/pods': async ({ name }) => ({ warnings: [`it is called ${name}`] }),
       '/uninstall': async () => ({}),
+      '/admin': async () => ({}),
       '/policies': () => Promise.reject(new Error('a fault of ours')),
     },
   });

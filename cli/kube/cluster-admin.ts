@@ -1,0 +1,26 @@
+// Reaches the admin actions of a cluster in the way that the user's rights allow.
+
+import type { Admin } from '../../admin/admin.ts';
+import { adminClient } from '../../admin/client.ts';
+import { shownAdmin } from '../../admin/shown-admin.ts';
+import type { Kubectl } from './kubectl.ts';
+import { withReadyOperator } from './ready-operator.ts';
+import { requestClient } from './request-client.ts';
+
+/**
+ * Calls `use` once, with lists that are narrowed to `namespace` if there is one. A forwarded port comes first: it needs
+ * no webhook, and operators of every version have it.
+ */
+export function withClusterAdmin<Result>(
+  kubectl: Kubectl,
+  namespace: string | undefined,
+  use: (admin: Admin) => Promise<Result>,
+): Promise<Result> {
+  const shown = namespace === undefined ? 'all' : new Set([namespace]);
+  const useShown = (admin: Admin): Promise<Result> => use(shownAdmin(admin, { reads: 'all', shown }));
+  return withReadyOperator(
+    kubectl,
+    (health) => useShown(adminClient(health)),
+    () => useShown(requestClient(kubectl, namespace)),
+  );
+}

@@ -1,0 +1,88 @@
+// The client of `Admin` for users who may not forward a port to an operator. Each call is an AdminRequest that their
+// own kubectl creates, so their credentials go to the API server alone.
+
+import { randomBytes } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { gunzipSync } from 'node:zlib';
+import {
+  ACTIONS,
+  type Admin,
+  type AdminAction,
+  type InputOf,
+  type OutputOf,
+  ROUTES,
+} from '../../admin/admin.ts';
+import { printable } from '../../admin/view-client.ts';
+import {
+  ADMIN_REQUEST,
+  ADMIN_REQUEST_TYPE,
+  type AdminRequestSpec,
+  type AdminRequestStatus,
+} from '../../operator/kube/admin/admin-request.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { Kubectl } from './kubectl.ts';
+
+/** Shorter than the time for which an operator keeps a request. */
+const WAIT_MS = 50_000;
+const MAX_PAUSE_MS = 1_000;
+const MAX_MESSAGE = 1_024;
+
+const ASK_ADMINISTRATOR = 'ask a cluster administrator to';
+
+/** What to do about an error of kubectl. The first match counts. */
+const FIXES: readonly (readonly [RegExp, string])[] = [
+  [
+    /failed calling webhook/,
+    `no operator answers; try again with -n, or ${ASK_ADMINISTRATOR} run the doctor`,
+  ],
+  [/no matches for kind/, `${ASK_ADMINISTRATOR} install or upgrade the chart and its CRDs`],
+  [/forbidden/i, `${ASK_ADMINISTRATOR} add your group to the chart's adminRequests.groups`],
+];
+
+/** `namespace` is the one that all calls are about, if there is one. Methods reject with a Problem that says what to do. */
+export function requestClient(kubectl: Kubectl, namespace: string | undefined): Admin {
+  const call = async <Action extends AdminAction>(
+    action: Action,
+    input: InputOf<Action>,
+  ): Promise<OutputOf<Action>> => {
+    const { toPath, isRaw, parseBody } = ROUTES[action];
+    // The action is in the name for the API server's audit log, which often has no bodies.
+    const name = `${action.toLowerCase()}-${randomBytes(16).toString('hex')}`;
+    await create(kubectl, name, { path: toPath(input), namespace });
+    const status = await untilAnswered(kubectl, name);
+    if ('code' in status)
+      throw new Problem(
+        status.code === 'INVALID' ? 'INVALID' : 'UNAVAILABLE',
+        toPrintable(status.message, MAX_MESSAGE),
+      );
+    const json = gunzipSync(Buffer.from(status.reply, 'base64')).toString();
+    return parseBody(JSON.parse(json, isRaw ? undefined : printable), input);
+  };
+  const methods = ACTIONS.map((action) => [action, (input: InputOf<typeof action>) => call(action, input)]);
+  return Object.fromEntries(methods) as Admin; // Each action has a method, with the types of its route.
+}
+
+async function create(kubectl: Kubectl, name: string, spec: AdminRequestSpec): Promise<void> {
+  const request = JSON.stringify({ ...ADMIN_REQUEST, metadata: { name }, spec });
+  await kubectl.runWith(request, ['create', '--validate=false', '-f', '-']).catch((error: unknown) => {
+    const { message } = toProblem(error);
+    const [, denial] = /denied the request: (.*)/.exec(message) ?? [];
+    const [, fix] = FIXES.find(([pattern]) => pattern.test(message)) ?? [];
+    throw new Problem('UNAVAILABLE', denial ?? (fix === undefined ? message : `${fix} (${message})`), error);
+  });
+}
+
+async function untilAnswered(kubectl: Kubectl, name: string): Promise<AdminRequestStatus> {
+  const endMs = performance.now() + WAIT_MS;
+  for (let pauseMs = 50; performance.now() < endMs; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    await pause(pauseMs);
+    const printed = await kubectl.run('get', ADMIN_REQUEST_TYPE, name, '-o', 'json');
+    const { status } = JSON.parse(printed) as { readonly status?: AdminRequestStatus }; // Only operators write it.
+    if (status !== undefined) return status;
+  }
+  throw new Problem(
+    'TIMEOUT',
+    `no operator has answered within ${WAIT_MS / 1_000} s. It may still have acted: look before you repeat this`,
+  );
+}

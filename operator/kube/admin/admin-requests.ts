@@ -1,0 +1,179 @@
+// Serves AdminRequests: the admin actions of users who may not forward a port to an operator.
+//
+// The API server authenticates the user, and names them to a validating webhook. No credential reaches Flyball. But
+// any pod can call that webhook and name any user, so a call alone proves nothing.
+//
+// Invariant: a request is carried out only if its object did not exist during the webhook call, and exists afterwards
+// with the uid of that call. The API server draws the uid, and no user learns it before the object is stored. So only
+// the API server can have made that call. It also follows that each request runs once, at one replica, and that none
+// runs while the webhook is not registered.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { adminRoutes, type ReplicaAdmin } from '../../../admin/admin.ts';
+import { listOf, mapOf } from '../../../core/common/plain-value.ts';
+import type { Viewer } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Log } from '../../../runtime/log.ts';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
+import type { Resource } from '../api/resource.ts';
+import { type ClusterUser, isPod, readClusterUser } from '../page/cluster-user.ts';
+import { UserRights, type UserRightsOptions } from '../page/user-rights.ts';
+import {
+  ADMIN_REQUEST,
+  ADMIN_REQUEST_NAME,
+  ADMIN_REQUEST_PLURAL,
+  type AdminRequestSpec,
+  type AdminRequestStatus,
+} from './admin-request.ts';
+import { REQUEST_BYTES, RequestAllowance } from './request-allowance.ts';
+import { userAdmin } from './user-admin.ts';
+
+export type AdminRequestsParts = UserRightsOptions & {
+  readonly client: Pick<ApiClient, 'send'>;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+/** What a webhook call claims. */
+type Review = { readonly object: Resource; readonly userInfo: unknown; readonly dryRun?: boolean };
+
+type Claim = AdminRequestSpec & { readonly name: string; readonly uid: string; readonly user: ClusterUser };
+
+const PATH = `/apis/${ADMIN_REQUEST.apiVersion}/${ADMIN_REQUEST_PLURAL}`;
+
+/** The most requests between their webhook call and their reply. */
+const MAX_OPEN = 32;
+
+/** The pauses between the searches for the stored object, about 15 s in all. Other webhooks may delay or reject it. */
+const SEARCH_PAUSES_MS = [10, 40, 100, 200, 400, 800, 1_500, 2_000, 2_000, 4_000, 4_000];
+
+/** An object has at most 1.5 MiB. */
+const MAX_REPLY_BYTES = 2 ** 20;
+
+/** How long an object is kept for its author to read. */
+const KEPT_MS = 60_000;
+
+export class AdminRequests {
+  /** Set once the replica has started. */
+  admin: ReplicaAdmin | undefined;
+  readonly #parts: AdminRequestsParts;
+  readonly #rights: UserRights;
+  readonly #allowance = new RequestAllowance();
+  #open = 0;
+
+  constructor(parts: AdminRequestsParts) {
+    this.#parts = parts;
+    this.#rights = new UserRights(parts);
+  }
+
+  /** The webhook. It rejects the requests of users without any right, so that they store nothing. Never rejects. */
+  async admit(review: Review): Promise<{ readonly problem?: string }> {
+    const { admin } = this;
+    if (admin === undefined || this.#open >= MAX_OPEN)
+      return { problem: 'the operator is busy: try again in a few seconds' };
+    this.#open += 1;
+    let served = Promise.resolve();
+    try {
+      const claim = readClaim(review);
+      const viewer = await this.#check(claim);
+      if (review.dryRun !== true) served = this.#serve(claim, userAdmin(admin, viewer, this.#parts.clock));
+      return {};
+    } catch (error) {
+      return { problem: this.#toFailure(error).message };
+    } finally {
+      void served
+        .catch((error: unknown) => this.#parts.log.warn('an admin request got no reply', { error }))
+        .finally(() => {
+          this.#open -= 1;
+        });
+    }
+  }
+
+  /** Deletes old objects, whichever replica served them. Rejects with the Problems of the API server. */
+  async sweep(): Promise<void> {
+    const { client, clock } = this.#parts;
+    const { items } = await client.send({ method: 'GET', path: PATH });
+    for (const { name, creationTimestamp } of listOf(items).map((item) => mapOf(mapOf(item).metadata)))
+      if (Date.parse(String(creationTimestamp)) + KEPT_MS < clock.wallMs())
+        await client.send({ method: 'DELETE', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+  }
+
+  async #check({ name, user, namespace }: Claim): Promise<Viewer> {
+    const { username } = user;
+    if (!this.#allowance.hasRoom(username, this.#parts.clock.nowMs()))
+      throw new Problem('EXHAUSTED', 'too many admin requests were sent: try again in a minute');
+    if ((await this.#read(name)) !== undefined) throw new Problem('CONFLICT', 'this request exists already');
+    const rights = await (namespace === undefined
+      ? this.#rights.of(user, { mayAct: true })
+      : this.#rights.about(user, namespace));
+    if (rights.reads === 'all' || rights.reads.size > 0) return { ...rights, name: username };
+    const where = namespace === undefined ? 'any namespace' : `the namespace "${namespace}"`;
+    throw new Problem(
+      'FORBIDDEN',
+      `${username} may not list ratelimitpolicies in ${where}: give -n with your own, or ask for the role view or admin`,
+    );
+  }
+
+  async #serve(claim: Claim, admin: ReplicaAdmin): Promise<void> {
+    const stored = await this.#findStored(claim);
+    if (stored === undefined) return;
+    // Charge only now, or a forged call could use up the allowance of another user.
+    const { username } = claim.user;
+    this.#allowance.charge(username, REQUEST_BYTES);
+    const status = await carryOut(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
+    if ('reply' in status) this.#allowance.charge(username, Math.max(0, status.reply.length - REQUEST_BYTES));
+    const path = `${PATH}/${claim.name}/status`;
+    await this.#parts.client.send({ method: 'PUT', path, body: { ...stored, status } });
+  }
+
+  /** Undefined if the API server has not stored the object of this claim. */
+  async #findStored({ name, uid }: Claim): Promise<Resource | undefined> {
+    for (const pauseMs of SEARCH_PAUSES_MS) {
+      await pause(pauseMs, undefined, { ref: false });
+      const stored = await this.#read(name);
+      if (stored !== undefined) return mapOf(stored.metadata).uid === uid ? stored : undefined;
+    }
+    return undefined;
+  }
+
+  /** A consistent read: the invariant does not hold with a cache. */
+  #read(name: string): Promise<Resource | undefined> {
+    return this.#parts.client.send({ method: 'GET', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+  }
+
+  #toFailure(error: unknown): Exclude<AdminRequestStatus, { reply: string }> {
+    const { code, message } = toProblem(error);
+    if (code === 'INTERNAL') this.#parts.log.error('an admin request failed', { error });
+    return { code, message };
+  }
+}
+
+/** Throws a Problem (INVALID, FORBIDDEN). */
+function readClaim({ object, userInfo }: Review): Claim {
+  const { metadata, spec } = mapOf(object);
+  const [{ name, uid }, { path, namespace }] = [mapOf(metadata), mapOf(spec)];
+  const user = readClusterUser(userInfo);
+  const isNamed = typeof name === 'string' && ADMIN_REQUEST_NAME.test(name) && typeof uid === 'string';
+  if (!isNamed || typeof path !== 'string' || user === undefined)
+    throw new Problem('INVALID', 'this is no request of kubectl flyball: use its commands');
+  if (JSON.stringify(object).length > REQUEST_BYTES)
+    throw new Problem('INVALID', `a request has at most ${REQUEST_BYTES} bytes`);
+  if (isPod(user))
+    throw new Problem('FORBIDDEN', 'the token of a pod cannot send admin requests: sign in as a person');
+  return { name, uid, user, path, namespace: (typeof namespace === 'string' && namespace) || undefined };
+}
+
+async function carryOut(pathAndQuery: string, admin: ReplicaAdmin): Promise<AdminRequestStatus> {
+  const [, path = '', query = ''] = /^([^?]*)\??(.*)$/s.exec(pathAndQuery) ?? [];
+  const { views, actions } = adminRoutes(admin);
+  const handle = new Map(Object.entries({ ...views, ...actions })).get(path);
+  if (handle === undefined)
+    throw new Problem('NOT_FOUND', 'the operator does not know this request: use the plugin of its version');
+  const body = JSON.stringify(await handle(new URLSearchParams(query)));
+  const reply = (await promisify(gzip)(body)).toString('base64');
+  if (reply.length <= MAX_REPLY_BYTES) return { reply };
+  throw new Problem('TOO_LARGE', 'the reply is too large: give -n, group by less, or ask for less time');
+}

@@ -1,0 +1,35 @@
+// Bounds what admin requests store in the cluster's own etcd, for each user and for all of them.
+
+const WINDOW_MS = 60_000;
+const MAX_BYTES = 32 * 2 ** 20;
+const MAX_BYTES_OF_USER = 4 * 2 ** 20;
+
+/** What even the smallest request counts. This also bounds the number of requests, and of remembered users. */
+export const REQUEST_BYTES = 32 * 1_024;
+
+/** The allowance of one replica. It starts again each minute. */
+export class RequestAllowance {
+  readonly #used = new Map<string, number>();
+  #sum = 0;
+  #endMs = Number.NEGATIVE_INFINITY;
+
+  hasRoom(username: string, nowMs: number): boolean {
+    if (nowMs >= this.#endMs) {
+      this.#used.clear();
+      this.#sum = 0;
+      this.#endMs = nowMs + WINDOW_MS;
+    }
+    return this.#sum < MAX_BYTES && (this.#used.get(toKey(username)) ?? 0) < MAX_BYTES_OF_USER;
+  }
+
+  charge(username: string, bytes: number): void {
+    const key = toKey(username);
+    this.#used.set(key, (this.#used.get(key) ?? 0) + bytes);
+    this.#sum += bytes;
+  }
+}
+
+/** The service accounts of a namespace count as one user, because its admin can create any number. */
+function toKey(username: string): string {
+  return /^system:serviceaccount:[^:]+/.exec(username)?.[0] ?? username;
+}

@@ -1,0 +1,108 @@
+// The admin actions within the rights of one user. Their inputs are unverified: the user's name, rights and the time
+// replace what they claim.
+
+import type { ReplicaAdmin } from '../../../admin/admin.ts';
+import { authorizeStop, checkRight } from '../../../admin/rights.ts';
+import { shownAdmin } from '../../../admin/shown-admin.ts';
+import type { PersonAnswer } from '../../../core/approvals/approval.ts';
+import type { AnswerOutcome } from '../../../core/approvals/approval-list.ts';
+import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../../core/budgets/budget-name.ts';
+import { type BudgetSearch, type FoundBudgets, isNamed } from '../../../core/budgets/budget-search.ts';
+import { MAX_ID_LENGTH } from '../../../core/call/call.ts';
+import type { HistoryQuery } from '../../../core/history/usage-history.ts';
+import { namespaceOfRequest } from '../../../core/page/causes.ts';
+import { fromAuthor } from '../../../core/page/sentences.ts';
+import { type NamespaceScope, reaches } from '../../../core/page/viewer-context.ts';
+import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
+import { partsOf } from '../../../core/stops/target-words.ts';
+import type { Viewer } from '../../../page/server/access.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { Problem } from '../../../runtime/problem.ts';
+
+/** Methods also reject with a Problem (FORBIDDEN, INVALID, CONFLICT, EXHAUSTED) that says what to do. */
+export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 'wallMs'>): ReplicaAdmin {
+  const { name: by, reads, acts } = user;
+  const admin = shownAdmin(whole, { reads, shown: reads });
+  const signed = () => ({ by, atMs: Math.floor(clock.wallMs()) });
+  // No spread of `admin`: the compiler must ask for the rights of each new action.
+  return {
+    stops: admin.stops,
+    stopHistory: admin.stopHistory,
+    stop: async (action) => {
+      checkText('the reason', action.reason, MAX_REASON_LENGTH);
+      for (const [part, glob] of partsOf(action.target)) checkText(`the ${part}`, glob, MAX_ID_LENGTH);
+      return whole.stop(authorizeStop(acts, { ...action, ...signed() }, await whole.stops()));
+    },
+    approvals: admin.approvals,
+    approvalHistory: admin.approvalHistory,
+    answer: (given) => answer(admin, acts, { ...given, by }),
+    findBudgets: (search) => findBudgets(whole, reads, search),
+    budgetHistory: admin.budgetHistory,
+    changeBudget: async (action) => {
+      checkText('the reason', action.reason, MAX_REASON_LENGTH);
+      checkRight(acts, partsOfRule(action.bucket.ruleId).namespace);
+      if (acts !== 'all') await checkId(whole, action);
+      return whole.changeBudget({ ...action, ...signed() });
+    },
+    usage: async (query) => whole.usage(narrowQuery(query, reads)),
+    agents: async (namespace) => (await whole.agents(namespace)).filter((each) => reaches(reads, each.namespace)),
+  };
+}
+
+function checkText(what: string, text: string, maxLength: number): void {
+  if (toPrintable(text, maxLength) !== text)
+    throw new Problem('INVALID', `${what} must be one line of at most ${maxLength} characters`);
+}
+
+/** The rights of a namespace replace only the user's own answer: another may have been given with more. */
+async function answer(
+  admin: ReplicaAdmin,
+  acts: NamespaceScope,
+  given: PersonAnswer,
+): Promise<AnswerOutcome> {
+  const request = (await admin.approvals()).find(({ id }) => id === given.id);
+  if (request === undefined) return { outcome: 'unknown' };
+  checkRight(acts, namespaceOfRequest(request));
+  const result = await admin.answer(given, acts !== 'all' && fromAuthor(request.by).who !== given.by);
+  if (result.outcome !== 'unchanged' || (result.approval.state === 'denied') !== given.isYes) return result;
+  const { who } = fromAuthor(result.approval.by);
+  throw new Problem(
+    'CONFLICT',
+    `${who} has answered first: ask them or a cluster administrator to change it`,
+  );
+}
+
+async function findBudgets(
+  whole: ReplicaAdmin,
+  reads: NamespaceScope,
+  search: BudgetSearch,
+): Promise<FoundBudgets> {
+  if (reads === 'all') return whole.findBudgets(search);
+  if (search.limit.startsWith('/')) checkRight(reads, undefined);
+  const all = await whole.findBudgets({ limit: '', key: {} });
+  const rules = all.rules.filter((id) => reaches(reads, partsOfRule(id).namespace));
+  // Search by full names: a short one also finds the keys of other namespaces, which would crowd these out.
+  const names = new Set(rules.filter((id) => isNamed(id, search.limit)).map((id) => partsOfRule(id).name));
+  const found = await Promise.all([...names].map((limit) => whole.findBudgets({ ...search, limit })));
+  return { rules, buckets: found.flatMap(({ buckets }) => buckets) };
+}
+
+/**
+ * All budgets share one set of ids, and a repeated id returns the first result. So the id must not be that of another
+ * budget, whose figures it would show, nor one that an approval will need.
+ */
+async function checkId(whole: ReplicaAdmin, { id, bucket }: BudgetAction): Promise<void> {
+  const used = (await whole.budgetHistory()).find(({ act }) => act.id === id);
+  if (id.startsWith('approval-') || (used !== undefined && used.act.bucket.ruleId !== bucket.ruleId))
+    throw new Problem('CONFLICT', `the id "${id}" is taken: give another --id`);
+}
+
+function narrowQuery(query: HistoryQuery, reads: NamespaceScope): HistoryQuery {
+  if (reads === 'all') return query;
+  const namespace = query.where?.namespace ?? [...reads];
+  if (namespace.length === 0 || !namespace.every((each) => reads.has(each)))
+    throw new Problem('FORBIDDEN', 'You may not read this namespace: choose another.');
+  return { ...query, where: { ...query.where, namespace } };
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { REQUEST_BYTES, RequestAllowance } from '../../../../operator/kube/admin/request-allowance.ts';
+
+/** Sends requests until one has no room. How many had. */
+function exhaust(allowance: RequestAllowance, userOf: (count: number) => string, nowMs = 0): number {
+  let count = 0;
+  for (; allowance.hasRoom(userOf(count), nowMs); count += 1) allowance.charge(userOf(count), REQUEST_BYTES);
+  return count;
+}
+
+it('the service accounts of one namespace leave room for other users, and all are bounded for a minute', () => {
+  const allowance = new RequestAllowance();
+  expect(exhaust(allowance, (count) => `system:serviceaccount:team-a:${count}`)).toBe(128);
+  expect(exhaust(allowance, (count) => `user-${count}`)).toBe(1_024 - 128);
+  expect(exhaust(allowance, () => 'ann', 59_999)).toBe(0);
+  expect(exhaust(allowance, () => 'ann', 60_000)).toBe(128);
+});

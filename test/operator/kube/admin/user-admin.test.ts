@@ -1,0 +1,93 @@
+// What the admin of one namespace sees of budgets and usage, at a replica with sidecars in two namespaces.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ReplicaAdmin } from '../../../../admin/admin.ts';
+import type { BudgetAction } from '../../../../core/budgets/budget-action.ts';
+import { userAdmin } from '../../../../operator/kube/admin/user-admin.ts';
+import { createClock } from '../../../../runtime/clock.ts';
+import { actionOf } from '../../../core/stops/actions.ts';
+import { call, startControlled } from '../../../sidecar/control/controlled.ts';
+import { until } from '../../../sidecar/until.ts';
+import { ControlWorld } from '../../control-world.ts';
+import { EVER } from '../../history/sample-sums.ts';
+
+const policyIn = (namespace: string): string => `apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: team, namespace: ${namespace}}
+spec: {limits: [{name: all, unit: Requests, per: [], budget: {limit: 9, period: Total}}]}
+`;
+
+const world = new ControlWorld();
+const OWN = new Set(['a']);
+let address: string;
+let whole: ReplicaAdmin;
+let ann: ReplicaAdmin;
+beforeAll(async () => {
+  ({ address, admin: whole } = await world.start(['a', 'secret'].map(policyIn).join('---\n')));
+  ann = userAdmin(whole, { name: 'ann', reads: OWN, acts: OWN }, createClock());
+  await until(
+    () => whole.findBudgets({ limit: 'team/all', key: {} }),
+    ({ buckets }) => buckets.length === 2,
+  );
+});
+afterAll(() => world.close());
+
+function topUp(namespace: string, id: string): BudgetAction {
+  const ruleId = `RateLimitPolicy/${namespace}/team/all/Requests//Total`;
+  const bucket = { ruleId, kind: 'key', key: ['trusted', ''], payer: '' } as const;
+  return { kind: 'add', units: 1, id, bucket, by: 'root', reason: '', atMs: Date.now() };
+}
+
+const untilDone = (admin: ReplicaAdmin, action: BudgetAction) =>
+  until(
+    () => admin.changeBudget(action),
+    ({ outcome }) => outcome !== 'pending',
+  );
+
+it('sees the usage and the agents of its namespace alone, whatever it asks for', async () => {
+  for (const tenant of ['a', 'secret']) {
+    const sidecar = await startControlled([address], {
+      workload: { tenant },
+      settings: { namespace: tenant },
+    });
+    await until(
+      () => call(sidecar),
+      ({ status }) => status === 200,
+    );
+  }
+  const query = { ...EVER, by: ['namespace'] } as const;
+  await until(
+    () => whole.usage(query),
+    ({ length }) => length === 2,
+  );
+  expect(await ann.usage(query)).toMatchObject([{ namespace: 'a' }]);
+  expect(await ann.agents(undefined)).toMatchObject([{ namespace: 'a' }]);
+  expect(await ann.agents('secret')).toEqual([]);
+  for (const namespace of [['a', 'secret'], []])
+    await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not read');
+});
+
+it('finds and changes only its own budgets, under its own name and with ids of its own', async () => {
+  await untilDone(whole, topUp('secret', 'ticket-1'));
+  await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not act');
+  for (const id of ['ticket-1', 'approval-0123456789'])
+    await expect(ann.changeBudget(topUp('a', id))).rejects.toThrow('is taken');
+  await untilDone(ann, topUp('a', 'ticket-2'));
+  expect(await ann.budgetHistory()).toMatchObject([{ act: { id: 'ticket-2', by: 'ann' } }]);
+  const found = await ann.findBudgets({ limit: 'team/all', key: {} });
+  expect([found.buckets.length, JSON.stringify(found).includes('secret')]).toEqual([1, false]);
+});
+
+it('sees a stop of several namespaces only if it applies to its own and names nobody', async () => {
+  const hidden = [{ agent: 'secret' }, { namespace: 'sec*' }, { namespace: 'secret' }, { user: 'secret' }];
+  for (const target of [{}, { tool: 'pay' }, ...hidden]) await whole.stop(actionOf(target));
+  for (const stops of [await ann.stops(), await ann.stopHistory()])
+    expect(stops.map(({ target }) => target)).toEqual([{}, { tool: 'pay' }]);
+});
+
+it('stops only within its namespace, with texts that fit the list of all stops', async () => {
+  for (const target of [{}, { namespace: '*' }, { namespace: '?' }, { namespace: 'secret' }])
+    await expect(ann.stop(actionOf(target))).rejects.toThrow('may not act');
+  await expect(ann.stop(actionOf({ namespace: 'a', tool: 'x'.repeat(257) }))).rejects.toThrow('at most 256');
+  await expect(ann.stop(actionOf({ namespace: 'a' }, { reason: 'a\nb' }))).rejects.toThrow('one line');
+});
