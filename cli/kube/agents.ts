@@ -10,9 +10,9 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
+import { withClusterAdmin } from './cluster-admin.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
-import { withClusterAdmin } from './cluster-admin.ts';
 
 export const clusterAgents = clusterCommand({
   name: 'agents',

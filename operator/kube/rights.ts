@@ -106,7 +106,13 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 /** Rejects with a Problem: FORBIDDEN names everything that is missing, the others are those of the API server. */
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
-  const optional = [READ_BOUNDS, READ_NODES, LIST_NETWORK_POLICIES, REVIEW_ACCESS, ...adminRequestRights(installed.service)];
+  const optional = [
+    READ_BOUNDS,
+    READ_NODES,
+    LIST_NETWORK_POLICIES,
+    REVIEW_ACCESS,
+    ...adminRequestRights(installed.service),
+  ];
   const wanted = [
     ...cluster
       .filter((right) => !optional.some((each) => isDeepStrictEqual(each, right)))

@@ -22,7 +22,7 @@ export async function startLaterWebhook(server: ApiServer, container: object): P
     clock,
     log: SILENT,
     metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)),
-    handlers: { '/pods': add, '/policies': add, '/uninstall': add },
+    handlers: { '/pods': add, '/policies': add, '/uninstall': add, '/admin': add },
   });
   const port = await webhook.listen({ host: '127.0.0.1', port: 0 });
   const hook = {

@@ -47,7 +47,8 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
       return whole.changeBudget({ ...action, ...signed() });
     },
     usage: async (query) => whole.usage(narrowQuery(query, reads)),
-    agents: async (namespace) => (await whole.agents(namespace)).filter((each) => reaches(reads, each.namespace)),
+    agents: async (namespace) =>
+      (await whole.agents(namespace)).filter((each) => reaches(reads, each.namespace)),
   };
 }
 
