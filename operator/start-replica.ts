@@ -108,12 +108,12 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
 
 async function start(
   settings: ReplicaSettings,
-  { store, source, access, log, policiesRead, checks = () => [], onBudgetLoss, ...parts }: ReplicaParts,
+  { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
   lifecycle.onStop('access', () => access.close(), 0);
-  const telemetry = parts.telemetry ?? createTelemetry(clock);
+  const { telemetry = createTelemetry(clock), page, ...hooks } = parts;
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   observeProcess(metrics);
   const toCommand: ToCommand = (words) =>
@@ -128,10 +128,7 @@ async function start(
     log,
     metrics,
     toCommand,
-    onBudgetLoss,
-    agentPods: parts.agentPods,
-    podLabels: parts.podLabels,
-    onAdminEvent: parts.onAdminEvent,
+    ...hooks,
   });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
@@ -139,7 +136,7 @@ async function start(
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, parts.page?.routes ?? {}),
+    ...toRoutes(replica, store, page?.routes ?? {}),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
