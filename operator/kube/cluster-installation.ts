@@ -2,14 +2,14 @@
 // kube-system cannot be deleted, so its uid serves as one.
 
 import { mapOf } from '../../core/common/plain-value.ts';
-import type { Installation } from '../membership/installation-store.ts';
+import type { InstallationIdentity } from '../membership/installation-store.ts';
 import { type ApiClient, undefinedIfAbsent } from './api/api-client.ts';
 
 /** `name` and `namespace` are those of the operator. Rejects with the Problems of the API server. */
 export async function readInstallation(
   client: Pick<ApiClient, 'send'>,
   { name, namespace }: { readonly name: string; readonly namespace: string },
-): Promise<Installation> {
+): Promise<InstallationIdentity> {
   const { metadata } = await client.send({ method: 'GET', path: '/api/v1/namespaces/kube-system' });
   const isPod = async (replica: string): Promise<boolean> => {
     // The API server answers 400 to a name with a slash or a percent sign.

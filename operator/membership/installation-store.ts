@@ -18,7 +18,7 @@ import type {
 import { CLUSTER_PREFIX, INSTALLATION_KEY, readCluster } from './cluster-layout.ts';
 
 /** The replicas that may share keys. */
-export type Installation = {
+export type InstallationIdentity = {
   /** The same at all of its replicas, and after an upgrade or a reinstall. Messages quote it. */
   readonly id: string;
   /** Earlier versions write no id. True if these running replicas may belong to this installation. */
@@ -26,7 +26,7 @@ export type Installation = {
 };
 
 /** Replicas of `flyball control` have nothing in common but their etcd, so all of them are one installation. */
-export const STANDALONE: Installation = { id: 'flyball control', mayInclude: async () => true };
+export const STANDALONE: InstallationIdentity = { id: 'flyball control', mayInclude: async () => true };
 
 /** The interval of checks. An emptied etcd gets the id again within this time. */
 const CHECK_MS = 2_000;
@@ -37,7 +37,7 @@ const FIX =
 /** A store that only one installation can use. While it is refused, every call rejects with UNAVAILABLE. */
 export class InstallationStore implements Store {
   readonly #store: Store;
-  readonly #installation: Installation;
+  readonly #installation: InstallationIdentity;
   readonly #log: Log;
   readonly #timer: NodeJS.Timeout;
   /** Starts the watches that wait for the first successful check. */
@@ -48,7 +48,7 @@ export class InstallationStore implements Store {
   #checking: Promise<void> | undefined;
 
   /** Checks from construction until `close`, which also closes `store`. */
-  constructor(store: Store, installation: Installation, log: Log) {
+  constructor(store: Store, installation: InstallationIdentity, log: Log) {
     this.#store = store;
     this.#installation = installation;
     this.#log = log;
