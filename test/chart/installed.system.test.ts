@@ -25,6 +25,14 @@ const UID = 15_580;
 /** Of the namespace. */
 const LABELS = { 'flyball.dev/inject': 'enabled', 'flyball.dev/enforce': 'true' };
 
+const WORKFLOW = {
+  apiVersion: 'argoproj.io/v1alpha1',
+  kind: 'Workflow',
+  name: 'report-x7k2p',
+  uid: '1',
+  controller: true,
+};
+
 /** Fields of a container beside its name. */
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -139,6 +147,11 @@ describe('a namespace that enforces', () => {
   );
   it.each<[string, Pod, string | undefined]>([
     ['a pod as it is injected', injected(podOf()), undefined],
+    [
+      'a run of a workflow',
+      injected({ ...podOf(), metadata: { name: 'agent', ownerReferences: [WORKFLOW] } }),
+      undefined,
+    ],
     [
       'a pod with every annotation',
       injected({ ...podOf(), metadata: { name: 'agent', annotations } }),
