@@ -66,6 +66,16 @@ describe('the labels that a control plane sends', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
+  it('decide whether an agent is denied for lack of a policy', async () => {
+    const control = await startScripted(policyFor('tools', 'restrictedTools: [rm]'));
+    control.sidecarSettings = '{"withoutPolicy": "deny"}';
+    const sidecar = await startControlled([control.address]);
+    await send(control, 1n, { tools: '' });
+    expect(await reasonOf(sidecar)).toBeNull();
+    await send(control, 2n, {});
+    expect(await reasonOf(sidecar)).toBe('STOPPED');
+  });
+
   it('count for later policies too', async () => {
     const control = await startScripted(policyFor('other', 'restrictedTools: [rm]'));
     const sidecar = await startControlled([control.address]);

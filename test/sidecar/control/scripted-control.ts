@@ -49,6 +49,7 @@ export class ScriptedControl {
   /** While true, messages are neither read nor sent. */
   isFrozen = false;
   lineage = 'registry';
+  sidecarSettings = '';
   readonly #name: string;
   readonly #server = new Server();
   readonly #injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -177,7 +178,10 @@ export class ScriptedControl {
     const session = { stream, hello };
     this.#sessions.add(session);
     this.hellos.push(hello);
-    say(stream, { case: 'welcome', value: { replica: this.#name, lineage: this.lineage } });
+    say(stream, {
+      case: 'welcome',
+      value: { replica: this.#name, lineage: this.lineage, sidecarSettings: this.sidecarSettings },
+    });
     if (this.#revision > 0) this.#sendPolicies(stream);
     say(stream, { case: 'owners', value: this.#ownership() });
     return session;
