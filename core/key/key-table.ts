@@ -204,8 +204,10 @@ export class KeyTable {
     if (known !== undefined) return known;
     if (this.#isFull(pool, key)) this.sweep(nowMs);
     if (this.#isFull(pool, key)) return undefined;
-    // An agent may have become listed or unlisted since an earlier run. It keeps its usage.
-    const earlier = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'].own(key);
+    // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except of a gauge:
+    // slots return only to the bucket that they were taken from, so the new one would lack them for good.
+    const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
+    const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const slot = this.#allocate(keys, key, nowMs, earlier);
     this.#put(keys, slot, { kind: 'key', trust: key.trust, key });
     return slot;

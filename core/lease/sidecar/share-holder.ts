@@ -36,7 +36,7 @@ export type SavedShares = {
 
 /** The tables that the holders of all shards have in common. */
 export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
-  readonly keys: Pick<KeyTable, 'slotOf'>;
+  readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf'>;
   /** By slot. */
   readonly shares: (Share | undefined)[];
   readonly slotShares: Map<Slot, SlotShare>;
@@ -86,7 +86,7 @@ export class ShareHolder {
       },
       saveNow: (nowMs) => this.#write(nowMs),
     };
-    this.slots = new SlotHolder({ ...this.#context, slotShares: tables.slotShares });
+    this.slots = new SlotHolder({ ...this.#context, keys: tables.keys, slotShares: tables.slotShares });
   }
 
   /** Must a report be sent now? */

@@ -36,9 +36,11 @@ export class SlotHolder {
   apply(rules: readonly LimitRule[]): void {
     this.#rules = new Map(rules.map((rule) => [rule.id, rule]));
     for (const share of this.#all) {
-      const rule = this.#rules.get(share.name.of.rule);
-      if (rule === undefined) share.recall();
-      else share.reshape(rule);
+      const id = share.name.of.rule;
+      if (!this.#rules.has(id)) share.recall();
+      // Even if it is leased no more: the bucket gets this shape when the share closes.
+      const rule = this.#context.keys.ruleOf(id);
+      if (rule !== undefined) share.reshape(rule);
     }
   }
 

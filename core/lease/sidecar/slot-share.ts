@@ -4,6 +4,7 @@
 // - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import {
   type BucketOfCall,
@@ -17,6 +18,7 @@ import type { ShareContext } from './share.ts';
 const REPORT_MS = 500;
 
 export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'hurry'> & {
+  readonly keys: Pick<KeyTable, 'ruleOf'>;
   /** The open shares of all shards, by bucket. */
   readonly slotShares: Map<Slot, SlotShare>;
 };

@@ -215,6 +215,42 @@ describe('an edit', () => {
     world.killOwner();
     expect(fill(world, 0, 20)).toBe(8);
   });
+
+  it.each([
+    { before: 40, after: 10 },
+    { before: 10, after: 40 },
+  ])('to failureMode Open and another max makes a sidecar enforce the new max: %j', ({ before, after }) => {
+    const world = connect(createSlots(before));
+    fill(world, 0, 2);
+    world.edit(createSlots(after, { failureMode: 'Open' }), [0, 1]);
+    world.killOwner();
+    expect(fill(world, 0, 50)).toBe(after - 2);
+  });
+});
+
+it('a listed agent loses no slots to an unlisted one of its name that holds idle ones', () => {
+  const world = new SharedWorld({ seed: 1, rule: createSlots(20, { per: ['agent'] }), sidecars: 2 });
+  world.call(0, { by: { agent: 'coder', agentListed: false } });
+  world.run(3_000);
+  expect(fill(world, 1, 30, { by: { agent: 'coder', agentListed: true } })).toBe(20);
+});
+
+it('pods that come and go leave no slot behind, across changes of the owner', () => {
+  const world = connect(createSlots(40), 1);
+  const pods = 20;
+  for (let at = 1; at <= pods; at++) {
+    world.start(at, undefined);
+    world.call(at, LONG);
+    world.run(20_000);
+    world.kill(at);
+    if (at % 7 === 0) {
+      world.killOwner();
+      world.startOwner();
+    }
+    if (at > 1) world.bury(at - 1);
+  }
+  world.bury(pods);
+  expect(fill(world, 0, 50)).toBe(40);
 });
 
 it('more keys than a report has room for are reserved at the owner, and get shares once others are idle', () => {
