@@ -123,7 +123,8 @@ testbed:
 	@[ ! -d "$${FLYBALL_TESTBED:-../shared/kube}" ] || scripts/system-packages e2e
 
 # The commit of the last release. It is built from the git history, with the packages of its own lock file.
-RELEASED ?= af812ab
+# RELEASED=af812ab starts from the release before it.
+RELEASED ?= c1a7f773
 
 .PHONY: e2e-faults
 e2e-faults: build etcd testbed .cache/released/$(RELEASED)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
@@ -214,7 +215,7 @@ clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex,
 
 .PHONY: upgrade-test
 upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the released version under load, and check that no limit is exceeded
-	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)/bin/flyball
+	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)
 
 # Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The
 # tests are those of the same folder, or TESTS.

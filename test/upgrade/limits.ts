@@ -7,7 +7,7 @@ import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 /** A budget is a bucket that never refills. */
 export type ToolLimit = Allowed & { readonly tool: string };
 
-/** The released version reserves each call of the first at the owner, and leases the second. */
+/** `af812ab` reserves each call of the first at the owner, and leases the second. */
 export const RATES: readonly ToolLimit[] = [
   { tool: 'usual', perSecond: 10, burst: 50 },
   { tool: 'hot', perSecond: 50, burst: 50 },
@@ -15,6 +15,9 @@ export const RATES: readonly ToolLimit[] = [
 
 /** It lasts for all steps of the upgrade. */
 export const BUDGET: ToolLimit = { tool: 'budget', perSecond: 0, burst: 2_000 };
+
+/** A concurrency limit with room for leased slots. Its calls have a provider of their own, whose meter counts open calls. */
+export const SLOTS = { tool: 'slow', max: 8, callMs: 300 };
 
 /** Of all of them. */
 export const SHARD = shardOf({ namespace: 'default', policy: 'shared' });
@@ -26,7 +29,17 @@ metadata: {name: shared}
 spec:
   failureMode: Closed
   limits:
-${[...RATES, BUDGET].map(toYaml).join('')}`;
+${[...RATES, BUDGET].map(toYaml).join('')}  - {name: ${SLOTS.tool}, match: {tools: [${SLOTS.tool}]}, unit: Concurrency, max: ${SLOTS.max}, onLimit: {action: Deny}}
+`;
+
+/** A policy that matches no call. Adding it makes a revision and an entry in the audit record. */
+export function unrelatedPolicy(name: string): string {
+  return `apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: ${name}}
+spec: {restrictedTools: [${name}]}
+`;
+}
 
 function toYaml({ tool, perSecond, burst }: ToolLimit): string {
   const bound =

@@ -1,22 +1,28 @@
 // `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than their rates allow.
-// Exit code 1 where a limit was exceeded, or calls did not go on after a step. Its argument is the `bin/flyball` of the released version.
+// Exit code 1 where a limit was exceeded, calls did not go on after a step, or the audit record lost an entry.
+// Its argument is a built checkout of the released version, named after its commit.
 
 import assert from 'node:assert/strict';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
 import { SETTLED_MS } from '../../operator/membership/membership.ts';
 import { until } from '../sidecar/until.ts';
-import { BUDGET, createJudge, POLICY, RATES, SHARD } from './limits.ts';
+import { BUDGET, createJudge, POLICY, RATES, SHARD, SLOTS, unrelatedPolicy } from './limits.ts';
 import { MixedCluster } from './mixed-cluster.ts';
 import { SteadyCaller } from './steady-caller.ts';
 
-const RELEASED = process.argv[2] ?? assert.fail('missing argument PROGRAM: run make upgrade-test');
+const CHECKOUT = process.argv[2] ?? assert.fail('missing argument FOLDER: run make upgrade-test');
+const RELEASED = join(CHECKOUT, 'bin/flyball');
 const CURRENT = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
+
+/** A replica without shares must get no shard while a newer one runs. */
+const RELEASED_HAS_SHARES = !basename(CHECKOUT).startsWith('af812ab');
 
 const SIDECARS = ['ann', 'ben', 'cem'];
 
-/** Sorted by preference as owner: the old replica that returns would own the limits if it ran the current version. */
+/** Sorted by preference as owner: the old replica that returns owns the limits if it may. */
 const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'control-3'].sort((a, b) =>
   preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
 );
@@ -34,32 +40,40 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 
 const { meter, url } = await createProvider();
 const judge = createJudge(meter);
-const cluster = await MixedCluster.start(POLICY, `${url}/tools`);
-const rateCallers = RATES.map(({ tool, perSecond }) => startCallers(tool, OVERLOAD * perSecond));
-const callers = [...rateCallers.flat(), ...startCallers(BUDGET.tool, 6)];
+const slow = await createProvider({ behaviour: { thinkMs: SLOTS.callMs } });
+const cluster = await MixedCluster.start(POLICY, { web: `${url}/tools`, slow: `${slow.url}/tools` });
+const overloading = [
+  ...RATES.map(({ tool, perSecond }) => startCallers(tool, OVERLOAD * perSecond)),
+  startCallers(SLOTS.tool, (OVERLOAD * SLOTS.max * 1_000) / SLOTS.callMs, 'slow'),
+];
+const callers = [...overloading.flat(), ...startCallers(BUDGET.tool, 6)];
 
 await step('the released version runs', async () => {
   for (const name of [OWNER, OTHER]) await cluster.startReplica(name, RELEASED);
   for (const name of SIDECARS) await cluster.startSidecar(name, RELEASED);
   await untilServes(OWNER);
   await untilLeased('hot');
+  await addPolicy('before');
 });
+const entriesBefore = await readAuditEntries(RELEASED);
 await step('one replica is upgraded', () => cluster.startReplica(OTHER, CURRENT));
 await step('the owner is upgraded', async () => {
   await untilConnected(OTHER);
   await cluster.startReplica(OWNER, CURRENT);
   await untilServes(OWNER);
 });
+await step('old sidecars get a policy from new replicas', () => addPolicy('during'));
 for (const name of SIDECARS)
   await step(`the sidecar ${name} is upgraded`, () => cluster.startSidecar(name, CURRENT));
 const { limits } = (await cluster.viewsOf(OWNER)).shares;
 checkBudgetLoss(Number(limits.find(({ limit }) => limit === BUDGET.tool)?.remaining ?? 0), AHEAD);
-await step('an old replica comes back while shares are out, and gets no shard', async () => {
+await step('an old replica comes back while shares are out', async () => {
   await untilLeased(BUDGET.tool);
   await cluster.startReplica(RETURNING, RELEASED);
   await untilConnected(RETURNING);
   const settledMs = meter.nowMs() + 2 * SETTLED_MS;
   await until(meter.nowMs, (nowMs) => nowMs > settledMs);
+  if (RELEASED_HAS_SHARES) return;
   const { control } = await cluster.viewsOf(OWNER);
   assert.deepEqual(new Set(control.shards.map(({ owner }) => owner)), new Set([OWNER, OTHER]));
 });
@@ -84,18 +98,22 @@ for (const limit of [...RATES, BUDGET]) {
   const { calls, over } = judge(limit);
   console.log(`${limit.tool}: ${calls} calls arrived, ${over} over the limit`);
 }
+console.log(`${SLOTS.tool}: at most ${slow.meter.report().peakOpenCalls} of ${SLOTS.max} calls were open`);
 checkLimits();
 checkBudgetLoss(0, IN_SHARES + AHEAD);
+// One policy was added since.
+assert.deepEqual((await readAuditEntries(CURRENT)).slice(0, -1), entriesBefore);
+process.stdout.write(await cluster.audit(CURRENT, 'verify'));
 process.exit(0);
 
 /** One at each sidecar; `perSecond`: of all together. */
-function startCallers(tool: string, perSecond: number): readonly SteadyCaller[] {
+function startCallers(tool: string, perSecond: number, upstream = 'web'): readonly SteadyCaller[] {
   return SIDECARS.map(
-    (name) => new SteadyCaller(() => cluster.urlOf(name, tool), perSecond / SIDECARS.length),
+    (name) => new SteadyCaller(() => cluster.urlOf(name, upstream, tool), perSecond / SIDECARS.length),
   );
 }
 
-/** Makes the change, and resolves once every sidecar allows calls under every limit again, and every rate is full. */
+/** Makes the change, and resolves once every sidecar allows calls under every limit again, and all but the budget are full. */
 async function step(what: string, change: () => Promise<void>): Promise<void> {
   console.log(what);
   await change();
@@ -103,7 +121,7 @@ async function step(what: string, change: () => Promise<void>): Promise<void> {
   await until(
     () => ({
       allowed: callers.map((caller) => caller.count(200)),
-      areFull: rateCallers.map((each) => each.some((caller) => caller.count(429) > 0)),
+      areFull: overloading.map((each) => each.some((caller) => caller.count(429) > 0)),
     }),
     ({ allowed, areFull }) => allowed.every((count) => count >= 10) && areFull.every(Boolean),
   ).finally(checkLimits);
@@ -114,6 +132,25 @@ function checkLimits(): void {
     const { over } = judge(limit);
     assert.ok(over === 0, `the limit ${limit.tool} was exceeded by ${over} calls`);
   }
+  const { peakOpenCalls } = slow.meter.report();
+  assert.ok(peakOpenCalls <= SLOTS.max, `${peakOpenCalls} calls were open under a limit of ${SLOTS.max}`);
+}
+
+/** An export also has the current policies, which change. */
+async function readAuditEntries(program: string): Promise<readonly string[]> {
+  const lines = (await cluster.audit(program, 'list', '--json')).split('\n');
+  return lines.filter((line) => line.startsWith('{"revision"'));
+}
+
+/** Resolves once every sidecar enforces the new revision. */
+async function addPolicy(name: string): Promise<void> {
+  const read = async () => (await cluster.viewsOf(OWNER)).control;
+  const before = (await read()).policies?.revision ?? 0;
+  cluster.addPolicy(unrelatedPolicy(name));
+  await until(
+    read,
+    ({ sidecars }) => sidecars.filter(({ revision }) => revision > before).length === SIDECARS.length,
+  );
 }
 
 function checkBudgetLoss(remaining: number, most: number): void {

@@ -1,5 +1,8 @@
 // Replicas and sidecars of any version as processes on this machine, with one etcd.
 
+import { execFile } from 'node:child_process';
+import { readFileSync, renameSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { startEtcd } from '../../examples/cluster/etcd.ts';
 import { type Member, startMember } from '../../examples/cluster/member.ts';
 import type { ControlView } from '../../operator/control-view.ts';
@@ -9,25 +12,28 @@ import { createFolder, type Folder } from '../folder.ts';
 /** What a replica says of itself. */
 export type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView };
 
+/** Where sidecars send calls, by the name of each upstream. */
+type Upstreams = Readonly<Record<string, string>>;
+
 /** Its processes and files end with this process. A `program` is the `bin/flyball` of a version. */
 export class MixedCluster {
   readonly #folder: Folder;
   readonly #etcdUrl: string;
-  readonly #toolsUrl: string;
+  readonly #upstreams: Upstreams;
   readonly #replicas = new Map<string, Member>();
   readonly #sidecars = new Map<string, Member>();
 
-  private constructor(folder: Folder, etcdUrl: string, toolsUrl: string) {
+  private constructor(folder: Folder, etcdUrl: string, upstreams: Upstreams) {
     this.#folder = folder;
     this.#etcdUrl = etcdUrl;
-    this.#toolsUrl = toolsUrl;
+    this.#upstreams = upstreams;
   }
 
-  /** Starts its etcd. `toolsUrl`: where sidecars send calls. */
-  static async start(policies: string, toolsUrl: string): Promise<MixedCluster> {
+  /** Starts its etcd. */
+  static async start(policies: string, upstreams: Upstreams): Promise<MixedCluster> {
     const folder = createFolder({ 'policies.yaml': policies });
     process.once('exit', () => folder.remove());
-    return new MixedCluster(folder, (await startEtcd(folder.pathOf('etcd'))).url, toolsUrl);
+    return new MixedCluster(folder, (await startEtcd(folder.pathOf('etcd'))).url, upstreams);
   }
 
   /** Resolves once the replica listens. A running replica of the same name shuts down gracefully first. */
@@ -64,16 +70,29 @@ export class MixedCluster {
     await before?.stop();
     const control = [...this.#replicas.values()].map(({ said }) => `http://${said[1]}`).join();
     const words = [
-      ...['serve', '--pod', name, '--control', control, '--upstream', `web=${this.#toolsUrl}`],
+      ...['serve', '--pod', name, '--control', control],
+      ...Object.entries(this.#upstreams).flatMap((entry) => ['--upstream', entry.join('=')]),
       ...['--port', '0', '--health-port', '0'],
     ];
     this.#sidecars.set(name, await startMember(program, words, /listening on (\S+),/));
   }
 
   /** Where the agent of a sidecar calls a tool; undefined while the sidecar is replaced. */
-  urlOf(sidecar: string, tool: string): string | undefined {
+  urlOf(sidecar: string, upstream: string, tool: string): string | undefined {
     const origin = this.#sidecars.get(sidecar)?.said[1];
-    return origin && `${origin}/upstream/web/${tool}`;
+    return origin && `${origin}/upstream/${upstream}/${tool}`;
+  }
+
+  /** Adds a policy to the file that every replica reads. */
+  addPolicy(policy: string): void {
+    const file = this.#folder.pathOf('policies.yaml');
+    this.#folder.write('next', `${readFileSync(file, 'utf8')}---\n${policy}`);
+    renameSync(this.#folder.pathOf('next'), file);
+  }
+
+  /** What `flyball audit` prints for these words. Rejects if it fails. */
+  async audit(program: string, ...words: readonly string[]): Promise<string> {
+    return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.#etcdUrl])).stdout;
   }
 
   /** Rejects where the replica does not run. */
