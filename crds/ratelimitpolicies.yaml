@@ -34,6 +34,15 @@ spec:
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Enforced")].reason
+        - name: Confirmed
+          type: date
+          jsonPath: .status.lastConfirmedTime
+        - name: Fullest
+          type: string
+          jsonPath: .status.fullestLimit.name
+        - name: Used%
+          type: integer
+          jsonPath: .status.fullestLimit.usedPercent
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -821,7 +830,7 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: Pods that are selected and running.
+                      description: Pods that are selected and running, including agents that opted out.
                     injected:
                       type: integer
                       format: int64
@@ -832,6 +841,22 @@ spec:
                       format: int64
                       minimum: 0
                       description: Selected pods whose sidecar enforces this revision.
+                lastConfirmedTime:
+                  type: string
+                  format: date-time
+                  description: When an operator last found the condition Enforced to be correct. It ages while no operator runs.
+                fullestLimit:
+                  type: object
+                  description: The shared limit with the highest use, at lastConfirmedTime. Absent if that is not known.
+                  properties:
+                    name:
+                      type: string
+                      description: The name of the limit.
+                    usedPercent:
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      description: The use of its fullest key. For a rate, the percentage of its burst.
                 conditions:
                   type: array
                   description: Accepted, Published, Enforced, and Ready, which summarizes the other three.

@@ -68,7 +68,7 @@ describe('a cluster with agents, a database and other services', () => {
     await expect
       .poll(() => flyball.kubectl('describe', 'cfrlp'), SOON)
       .toMatch(
-        /5\/5 sidecars at revision \d+; no pod has a sidecar in the namespace models; left out: pods that opted out, databases/,
+        /5\/5 sidecars at revision \d+; no pod has a sidecar in the namespace models; left out: 1 pod that opted out \(mixed\/web\), databases/,
       );
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);

@@ -3,6 +3,7 @@
 
 import type { ReplicaAdmin } from '../admin/admin.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
+import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ANSWERS } from './approvals/etcd-approval-store.ts';
@@ -194,6 +195,11 @@ export class ControlReplica implements ClaimUser {
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });
+  }
+
+  /** The limits that this replica owns. */
+  get ownedLimits(): LimitsSource {
+    return this.#shards;
   }
 
   /** All active budgets, including those that other replicas own. */

@@ -6,6 +6,7 @@ import type { NoticeSettings } from '../common/notices/notice-settings.ts';
 import type { PriceSettings } from '../common/prices/price-settings.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
+import type { LimitsSource } from '../core/view/limit-view.ts';
 import type { PageSource } from '../page/server/page-source.ts';
 import { createClock } from '../runtime/clock.ts';
 import { watchClock } from '../runtime/clock-watch.ts';
@@ -75,6 +76,7 @@ export type RunningReplica = {
   readonly state: ReplicaState;
   readonly pageSource: PageSource;
   readonly admin: ReplicaAdmin;
+  readonly ownedLimits: LimitsSource;
   /** Frees everything that this sidecar instance holds. Call it only if the instance is certainly dead. */
   markDead(instance: string): void;
   /** Releases all claims and shuts down gracefully. Never rejects. */
@@ -158,6 +160,7 @@ async function start(
     approvalPort,
     pageSource: replica.pageSource,
     admin: replica.admin,
+    ownedLimits: replica.ownedLimits,
     get state() {
       return replica.state;
     },

@@ -10,10 +10,15 @@ type Consequence = {
   readonly when?: (cause: Diagnosis, effect: Diagnosis) => boolean;
 };
 
-const NO_CONTROL_PLANE = ['sidecar-not-ready', 'sidecar-not-connected', 'sidecar-missing'];
+const NO_CONTROL_PLANE = [
+  'sidecar-not-ready',
+  'sidecar-not-connected',
+  'sidecar-missing',
+  'status-unconfirmed',
+];
 
 /** Restarting these pods would not give them a sidecar either. */
-const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled'];
+const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled', 'agents-opted-out'];
 
 const OF_AN_INSTALLATION = [
   ...['operator-not-ready', 'one-replica', 'etcd-unwell', 'etcd-foreign', 'etcd-forgets'],

@@ -42,9 +42,10 @@ const old: Check = {
   severity: 'mistake',
   find: (cluster) =>
     POLICY_KINDS.flatMap((kind) => {
-      const actual = schemaOf(cluster, kind);
-      const expected = specSchemaOf(crdOf(kind)) ?? {};
-      const lacking = actual === undefined ? [] : missingFields(expected, actual, 'spec');
+      const lacking = (['spec', 'status'] as const).flatMap((part) => {
+        const actual = schemaOf(cluster, kind, part);
+        return actual === undefined ? [] : missingFields(partOf(crdOf(kind), part) ?? {}, actual, part);
+      });
       if (lacking.length === 0) return [];
       const others = lacking.length === 1 ? '' : ` and ${lacking.length - 1} more`;
       return [
@@ -83,9 +84,15 @@ const dropped: Check = {
 
 export const DEFINITION_CHECKS: readonly Check[] = [missing, old, dropped];
 
-function schemaOf({ definitions }: ClusterSnapshot, kind: string): FieldSchema | undefined {
+type Part = 'spec' | 'status';
+
+function schemaOf(
+  { definitions }: ClusterSnapshot,
+  kind: string,
+  part: Part = 'spec',
+): FieldSchema | undefined {
   const definition = definitions.find(({ spec }) => mapOf(mapOf(spec).names).kind === kind);
-  return definition && specSchemaOf(definition);
+  return definition && partOf(definition, part);
 }
 
 /** The annotation may have been edited by hand, so it may not be JSON. */
@@ -93,13 +100,13 @@ function readJson(text: unknown): unknown {
   return parseJsonText(String(text));
 }
 
-/** The schema of `spec` in a definition; undefined if it has none for our API version. */
-function specSchemaOf(definition: Readonly<Record<string, unknown>>): FieldSchema | undefined {
+/** The schema of this part in a definition; undefined if it has none for our API version. */
+function partOf(definition: Readonly<Record<string, unknown>>, part: Part): FieldSchema | undefined {
   const version = listOf(mapOf(definition.spec).versions)
     .map(mapOf)
     .find(({ name }) => `${mapOf(definition.spec).group}/${name}` === API_VERSION);
-  const { spec } = mapOf(mapOf(mapOf(version?.schema).openAPIV3Schema).properties);
-  return isMap(spec) ? spec : undefined;
+  const schema = mapOf(mapOf(mapOf(version?.schema).openAPIV3Schema).properties)[part];
+  return isMap(schema) ? schema : undefined;
 }
 
 /** Fields of `value` that the schema does not have. */

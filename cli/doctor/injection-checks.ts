@@ -5,9 +5,11 @@ import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { type Injection, injectSidecar, UNGOVERNED } from '../../operator/inject/injection.ts';
 import type { InjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
+import type { AgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { readPodRole } from '../../operator/kube/pods/pod-role.ts';
+import { isAgent } from '../../operator/kube/status/pod-selection.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { Check, ClusterSnapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
@@ -15,6 +17,7 @@ import {
   livePods,
   operatorsOf,
   orNetworkPolicy,
+  type PodGroup,
   restartOf,
 } from './components.ts';
 import { selectingPolicies } from './policy-pods.ts';
@@ -123,7 +126,57 @@ const past: Check = {
     })),
 };
 
-export const INJECTION_CHECKS: readonly Check[] = [misspelt, notLabelled, olderThanLabel, skipped, past];
+const agentsOptedOut: Check = {
+  name: 'agents-opted-out',
+  title: "A policy selects pods that have a provider's variable and opted out: nothing limits their calls.",
+  severity: 'mistake',
+  find: (cluster) =>
+    byWorkload(optedOut(cluster, isAgent)).map((group) => toOptIn(group, "with a provider's variable")),
+};
+
+const unknownOptedOut: Check = {
+  name: 'pods-opted-out',
+  title: 'A policy selects pods that opted out and may be agents: their `envFrom` may hold a key.',
+  severity: 'risk',
+  find: (cluster) =>
+    byWorkload(
+      optedOut(cluster, (pod) => !isAgent(pod)).filter(({ spec }) =>
+        spec.containers.some(({ envFrom }) => (envFrom ?? []).length > 0),
+      ),
+    ).map((group) => toOptIn(group, "whose envFrom may hold a provider's key")),
+};
+
+export const INJECTION_CHECKS: readonly Check[] = [
+  ...[misspelt, notLabelled, olderThanLabel, skipped, past],
+  ...[agentsOptedOut, unknownOptedOut],
+];
+
+/** The live pods that opted out of a policy, and that pass the filter. */
+function optedOut(cluster: ClusterSnapshot, filter: (pod: AgentPod) => boolean): readonly PodResource[] {
+  const pods = selectingPolicies(cluster).flatMap((selection) => selection.optedOut.filter(filter));
+  const names = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
+  return livePods(cluster).filter(({ metadata }) => names.has(`${metadata.namespace}/${metadata.name}`));
+}
+
+function toOptIn(group: PodGroup, evidence: string): CheckFinding {
+  return {
+    where: `${group.workload} in ${group.namespace}`,
+    problem: `policies select ${countPods(group.pods)} ${evidence} that opted out of the sidecar`,
+    note: 'the fix replaces the pods; to exempt them, exclude them in the selectors of the policies; a namespace with the label flyball.dev/enforce=true rejects such pods',
+    fix: optInCommandOf(group),
+  };
+}
+
+/** The pod's own label also overrides that of its namespace. */
+function optInCommandOf(group: PodGroup): string {
+  const target = `${group.workload} -n ${group.namespace}`;
+  const metadata = { labels: { [LABEL]: 'enabled' }, annotations: { [POD_KEYS.inject.key]: null } };
+  const patch = (body: object): string => `kubectl patch ${target} --type=merge -p '${JSON.stringify(body)}'`;
+  if (group.workload.startsWith('pod/')) return `${patch({ metadata })} && ${restartOf(group)}`;
+  return /^(?:deployment|statefulset|daemonset)\//.test(group.workload)
+    ? patch({ spec: { template: { metadata } } })
+    : `kubectl edit ${target}`;
+}
 
 function misspeltLabel(labels: LabelSet): string | undefined {
   if (labels[LABEL] !== undefined)

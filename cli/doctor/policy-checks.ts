@@ -6,9 +6,13 @@ import { type LabelSet, type Selector, toSelectorText } from '../../core/policy/
 import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnings.ts';
 import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
-import type { Resource } from '../../operator/kube/api/resource.ts';
+import { conditionOf, type Resource } from '../../operator/kube/api/resource.ts';
+import { confirmedMsOf, findUnconfirmed } from '../../operator/kube/status/confirmation.ts';
+import { UNINSTALLED } from '../../operator/kube/status/uninstalled-status.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
+import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
+import { COMPONENT_LABEL, operatorsOf } from './components.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 
@@ -88,7 +92,37 @@ const uncoveredTools: Check = {
     ]),
 };
 
-export const POLICY_CHECKS: readonly Check[] = [notAccepted, idle, partitioned, uncoveredTools];
+const unconfirmed: Check = {
+  name: 'status-unconfirmed',
+  title: 'No operator has confirmed the status of policies for over a minute: `ENFORCED` may be out of date.',
+  severity: 'risk',
+  find: (cluster) => {
+    const nowMs = clusterTimeOf(cluster);
+    const policies = cluster.policies
+      .map((resource) => ({ resource, status: mapOf(resource.status) }))
+      .filter(({ status }) => conditionOf(status, 'Enforced').reason !== UNINSTALLED);
+    const [oldest, ...others] = findUnconfirmed(policies, nowMs);
+    if (oldest === undefined) return [];
+    const more = others.length === 0 ? '' : `, and that of ${others.length} more is overdue too`;
+    const namespace = operatorsOf(cluster)[0]?.metadata.namespace ?? 'flyball';
+    return [
+      {
+        where: whereOf(oldest.resource),
+        problem: `its status was last confirmed ${toDuration(nowMs - confirmedMsOf(oldest.status))} ago${more}`,
+        note: 'an operator confirms only while it reaches etcd and the API server; the log says which fails',
+        fix: `kubectl logs -l ${COMPONENT_LABEL}=operator -n ${namespace} --tail=20`,
+      },
+    ];
+  },
+};
+
+export const POLICY_CHECKS: readonly Check[] = [notAccepted, idle, partitioned, uncoveredTools, unconfirmed];
+
+/** The API server's time of the newest heartbeat of a node, because this machine's clock may be wrong. */
+function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
+  const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);
+  return times.reduce((newest, { time = '' }) => Math.max(newest, Date.parse(time) || 0), 0) || wallMs;
+}
 
 function findIdleRules(
   { resource, policy, pods }: SelectingPolicy,

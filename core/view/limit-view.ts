@@ -88,6 +88,19 @@ export function toAllLimits(source: LimitsSource): MostUsed {
   return { limits, omittedKeys };
 }
 
+/** The most used limit and key of each policy, however many keys other policies have. Keys are not named. */
+export function toFullestLimits(source: LimitsSource): MostUsed {
+  const fullest = new Map<string, LimitView>();
+  for (const rule of source.rules) {
+    let most: Standing | undefined;
+    for (const { standing } of source.standingsByKey(rule))
+      if (standing.usedPercent > (most?.usedPercent ?? -1)) most = standing;
+    const view = toView(rule, undefined, most);
+    if (view.usedPercent > (fullest.get(view.policy)?.usedPercent ?? -1)) fullest.set(view.policy, view);
+  }
+  return { limits: [...fullest.values()], omittedKeys: 0 };
+}
+
 /** One limit for one key. Without a status the limit is shown as full, and without a key its `key` is empty. */
 export function toView(
   rule: LimitRule,

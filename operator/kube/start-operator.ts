@@ -134,7 +134,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
-  startStatus({ client, clock, log, events, policies, watch, store, state: () => replica.state }, lifecycle);
+  startStatus({ client, clock, log, events, policies, watch, store, replica }, lifecycle);
   return replica.address;
 }
 

@@ -1,6 +1,7 @@
-// Collects the limit usage of all replicas at any one of them. They exchange it on demand, below /flyball/v1/page/:
+// Collects the limit usage of all replicas at any one of them. They exchange it on demand, below /flyball/v1/page/ and
+// the folder of the exchange:
 //
-//   ask            written by a replica whose page is being viewed
+//   ask            written by a replica that needs the usage
 //   limits/NAME    the response of a replica. The requesting replica deletes it once NAME has left.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -9,9 +10,6 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
-
-const ASK_KEY = `${KEY_PREFIX}v1/page/ask`;
-const LIMITS_PREFIX = `${KEY_PREFIX}v1/page/limits/`;
 
 /** The longest wait for responses. For a late replica its previous response is used; earlier versions never respond. */
 const WAIT_MS = 1_000;
@@ -22,6 +20,8 @@ const REST_PER_WORK = 9;
 
 export type ExchangeParts = {
   readonly name: string;
+  /** Separates exchanges whose `own` differs: empty, or a name and a slash. */
+  readonly folder: string;
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -33,18 +33,22 @@ export type ExchangeParts = {
 
 export class LimitExchange {
   readonly #parts: ExchangeParts;
+  readonly #askKey: string;
+  readonly #limitsPrefix: string;
   #own: { readonly limits: MostUsed; readonly untilMs: number } | undefined;
   /** Replicas that did not answer the last time, and are not waited for. */
   #late: ReadonlySet<string> = new Set();
 
   constructor(parts: ExchangeParts) {
     this.#parts = parts;
+    this.#askKey = `${KEY_PREFIX}v1/page/${parts.folder}ask`;
+    this.#limitsPrefix = `${KEY_PREFIX}v1/page/${parts.folder}limits/`;
   }
 
   /** Starts responding to the other replicas. Returns a function that stops it. */
   begin(): () => void {
     const { name, store, log } = this.#parts;
-    return store.watch(ASK_KEY, ({ entries: [ask] }) => {
+    return store.watch(this.#askKey, ({ entries: [ask] }) => {
       if (ask === undefined || ask.value === name) return;
       this.#answer().catch((error: unknown) =>
         log.debug('failed to send limit usage to another replica', { error }),
@@ -72,17 +76,21 @@ export class LimitExchange {
 
   async #answer(): Promise<void> {
     const { name, store } = this.#parts;
-    await store.write([], [{ kind: 'put', key: LIMITS_PREFIX + name, value: await pack(this.#readOwn()) }]);
+    await store.write(
+      [],
+      [{ kind: 'put', key: this.#limitsPrefix + name, value: await pack(this.#readOwn()) }],
+    );
   }
 
   async #request(others: readonly string[]): Promise<StoreEntry[]> {
     const { name, store, clock } = this.#parts;
-    const asked = await store.write([], [{ kind: 'put', key: ASK_KEY, value: name }]);
+    const asked = await store.write([], [{ kind: 'put', key: this.#askKey, value: name }]);
     const revision = asked.kind === 'written' ? asked.revision : 0;
     const untilMs = clock.nowMs() + WAIT_MS;
+    const replicaOf = ({ key }: StoreEntry): string => key.slice(this.#limitsPrefix.length);
     for (;;) {
       await pause(POLL_MS);
-      const { entries } = await store.read(LIMITS_PREFIX);
+      const { entries } = await store.read(this.#limitsPrefix);
       const fresh = entries.filter(({ modRevision }) => modRevision > revision).map(replicaOf);
       const late = others.filter((other) => !fresh.includes(other));
       if (clock.nowMs() < untilMs && late.some((other) => !this.#late.has(other))) continue;
@@ -93,10 +101,6 @@ export class LimitExchange {
       return entries.filter((entry) => others.includes(replicaOf(entry)));
     }
   }
-}
-
-function replicaOf({ key }: StoreEntry): string {
-  return key.slice(LIMITS_PREFIX.length);
 }
 
 /** Merges the responses. While a policy moves between owners both may report it, and the later report wins. */

@@ -34,6 +34,7 @@ export class PageData {
     this.#history = history;
     this.#limits = new LimitExchange({
       ...options,
+      folder: '',
       own: () => toAllLimits(shards),
       members: () => [...(replica.state.cluster?.members.keys() ?? [])],
     });

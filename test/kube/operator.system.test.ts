@@ -156,6 +156,14 @@ describe('an operator', () => {
     expect(await until(statusOf, isNew)).toMatchObject({ targets: { pods: 0 } });
   });
 
+  it('confirms the status, and lists the policy with that time and its fullest limit', async () => {
+    const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
+    expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
+    expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
+      /REASON +CONFIRMED +FULLEST +USED% +AGE\ncalls +Enforce +Unknown +0 +NoPods +\w+s +calls +0 /,
+    );
+  });
+
   /** Makes a pod and says that its containers run, as a kubelet would. */
   async function run(name: string, nodeName?: string): Promise<Record<string, unknown>> {
     const pod = await ask({
@@ -380,6 +388,19 @@ describe('an operator', () => {
     );
     const value = 'http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@late/openai/v1';
     expect(mapOf(containers[1]).env).toContainEqual({ name: 'OPENAI_BASE_URL', value });
+  });
+
+  it('still writes the status under an older CRD, which has no field for the confirmation', async () => {
+    const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/ratelimitpolicies.flyball.dev';
+    const fields = '/spec/versions/0/schema/openAPIV3Schema/properties/status/properties';
+    const body = ['lastConfirmedTime', 'fullestLimit'].map((name) => ({
+      op: 'remove',
+      path: `${fields}/${name}`,
+    }));
+    await ask({ method: 'PATCH', path, body, contentType: 'application/json-patch+json' });
+    await until(statusOf, ({ lastConfirmedTime }) => lastConfirmedTime === undefined);
+    await ask({ method: 'DELETE', path: `${PODS}/b?gracePeriodSeconds=0` });
+    await enforced('NoPods');
   });
 
   it('writes nothing for a trial', async () => {

@@ -20,6 +20,9 @@ const COLUMNS = [
   { name: 'Enforced', type: 'string', jsonPath: '.status.conditions[?(@.type=="Enforced")].status' },
   { name: 'Pods', type: 'integer', jsonPath: '.status.targets.pods' },
   { name: 'Reason', type: 'string', jsonPath: '.status.conditions[?(@.type=="Enforced")].reason' },
+  { name: 'Confirmed', type: 'date', jsonPath: '.status.lastConfirmedTime' },
+  { name: 'Fullest', type: 'string', jsonPath: '.status.fullestLimit.name' },
+  { name: 'Used%', type: 'integer', jsonPath: '.status.fullestLimit.usedPercent' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
 ];
 
@@ -41,9 +44,24 @@ const STATUS: Schema = {
       type: 'object',
       description: 'The pods that the policy selects.',
       properties: {
-        pods: whole('Pods that are selected and running.'),
+        pods: whole('Pods that are selected and running, including agents that opted out.'),
         injected: whole('Selected pods that have a sidecar.'),
         enforcing: whole('Selected pods whose sidecar enforces this revision.'),
+      },
+    },
+    lastConfirmedTime: {
+      type: 'string',
+      format: 'date-time',
+      description:
+        'When an operator last found the condition Enforced to be correct. It ages while no operator runs.',
+    },
+    fullestLimit: {
+      type: 'object',
+      description:
+        'The shared limit with the highest use, at lastConfirmedTime. Absent if that is not known.',
+      properties: {
+        name: { type: 'string', description: 'The name of the limit.' },
+        usedPercent: whole('The use of its fullest key. For a rate, the percentage of its burst.'),
       },
     },
     conditions: {

@@ -73,10 +73,10 @@ export class ApiClient {
 
   /**
    * Writes a resource by server-side apply, which leaves the fields that `body` omits alone. `path` is that of the
-   * resource or of its `/status`.
+   * resource or of its `/status`. Fields that the same `fieldManager` wrote before, and now omits, are removed.
    */
-  apply(path: string, body: Resource): Promise<Resource> {
-    return this.send({ method: 'PATCH', path, query: { fieldManager: 'flyball', force: 'true' }, body });
+  apply(path: string, body: Resource, fieldManager = 'flyball'): Promise<Resource> {
+    return this.send({ method: 'PATCH', path, query: { fieldManager, force: 'true' }, body });
   }
 
   /** The events of a watch, until it ends. Rejects when it breaks. */

@@ -66,6 +66,7 @@ export class ResourceWatcher<Item> {
   #failures = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
   #receivedMs = performance.now();
+  #isWatching = false;
 
   constructor(options: ResourceWatcherOptions<Item>) {
     this.#options = options;
@@ -84,6 +85,11 @@ export class ResourceWatcher<Item> {
   /** True if the API server has sent nothing for minutes, so changes may have been missed. */
   get isStale(): boolean {
     return performance.now() - this.#receivedMs > this.#pace.staleMs;
+  }
+
+  /** False from a failure until the next list is complete: changes of that time are not in `items` yet. */
+  get isWatching(): boolean {
+    return this.#isWatching;
   }
 
   /** Changes whenever an item changes, and sometimes without that. */
@@ -105,8 +111,10 @@ export class ResourceWatcher<Item> {
     while (!signal.aborted) {
       try {
         await this.#list();
+        this.#isWatching = true;
         await this.#watch(performance.now() + this.#pace.relistMs);
       } catch (error) {
+        this.#isWatching = false;
         if (signal.aborted) return;
         await this.#backOff(error);
       }

@@ -22,7 +22,10 @@ export type AgentPod = {
   readonly role?: PodRole;
   /** Set only for a pod that has a sidecar, or shows that it needs one. */
   readonly workload?: PodWorkload | undefined;
-  /** True if its agent can make calls now: the pod has started, and is neither terminating nor ended. */
+  /**
+   * True if the pod has started and not ended. A terminating pod with a sidecar no longer counts. One without does,
+   * because nothing limits the calls of its grace period.
+   */
   readonly isRunning: boolean;
   /** All its containers have stopped permanently. */
   readonly hasEnded: boolean;
@@ -55,7 +58,7 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     ...(isInjected
       ? { injectedLabels: readInjectedLabels(container, String(namespace)) }
       : { role: readPodRole({ metadata, spec }) }),
-    isRunning: hasStarted && deletionTimestamp === undefined,
+    isRunning: hasStarted && (!isInjected || deletionTimestamp === undefined),
     hasEnded,
     workload: readWorkload({ metadata, spec }),
     ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,

@@ -52,6 +52,11 @@ export class ClusterWatch implements LabelSource {
     return this.#pods.isStale || this.#namespaces.isStale;
   }
 
+  /** See `ResourceWatcher.isWatching`. */
+  get isWatching(): boolean {
+    return this.#pods.isWatching && this.#namespaces.isWatching;
+  }
+
   /** See `ResourceWatcher.version`. */
   get version(): string {
     return `${this.#pods.version} ${this.#namespaces.version}`;

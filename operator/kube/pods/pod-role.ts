@@ -6,13 +6,20 @@ import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 import type { Resource } from '../api/resource.ts';
 
 /**
- * - `opted-in`, `opted-out`: by the pod's own label or annotation. Flyball's own pods opt out.
- * - `system`: the pod can never get a sidecar.
- * - `agent`: the pod has a variable of a model provider.
+ * - `system`: the pod can never get a sidecar, or is part of Flyball.
+ * - `opted-in`, `opted-out`: by the pod's own label or annotation.
+ * - `agent`, `opted-out-agent`: the pod has a variable of a model provider.
  * - `database`: judged by its first container.
  * - `unknown`: nothing shows what the pod is.
  */
-export type PodRole = 'opted-in' | 'opted-out' | 'system' | 'agent' | 'database' | 'unknown';
+export type PodRole =
+  | 'opted-in'
+  | 'opted-out'
+  | 'system'
+  | 'agent'
+  | 'opted-out-agent'
+  | 'database'
+  | 'unknown';
 
 const PROVIDER_VARIABLE =
   /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI|GROQ|MISTRAL|OPENROUTER|XAI|GENAI|VERTEX)_|_BEDROCK(?:_|$)|^(?:OLLAMA|VLLM)_BASE_URL$/;
@@ -33,15 +40,18 @@ export function readPodRole({ metadata, spec }: Resource): PodRole {
   if (namespace === 'kube-system' || 'kubernetes.io/config.mirror' in mapOf(annotations)) return 'system';
   // The API server takes only strings.
   const wish = readWish(mapOf(labels) as LabelSet, mapOf(annotations) as LabelSet);
-  if (wish !== undefined) return wish;
+  if (wish === 'opted-in') return wish;
   const containers = listOf(mapOf(spec).containers).map(mapOf);
   const variables = containers.flatMap(({ env }) => listOf(env).map(mapOf));
-  if (variables.some(({ name }) => PROVIDER_VARIABLE.test(String(name)))) return 'agent';
-  return isDatabase(containers[0] ?? {}) ? 'database' : 'unknown';
+  if (variables.some(({ name }) => PROVIDER_VARIABLE.test(String(name))))
+    return wish === undefined ? 'agent' : 'opted-out-agent';
+  if (isDatabase(containers[0] ?? {})) return 'database';
+  if (wish === undefined) return 'unknown';
+  return mapOf(labels)['app.kubernetes.io/name'] === 'flyball' ? 'system' : wish;
 }
 
 /** An invalid value does not opt the pod out. */
-function readWish(labels: LabelSet, annotations: LabelSet): PodRole | undefined {
+function readWish(labels: LabelSet, annotations: LabelSet): 'opted-in' | 'opted-out' | undefined {
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);
   if (label === undefined && annotation === undefined) return undefined;

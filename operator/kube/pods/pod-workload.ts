@@ -15,7 +15,8 @@ export type PodWorkload = { readonly agent: string; readonly owner: string };
 export function readWorkload(resource: Resource): PodWorkload | undefined {
   const pod = resource as Partial<Pod>; // The API server checks pods.
   const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
-  if (sidecar === undefined && !['agent', 'opted-in'].includes(readPodRole(resource))) return undefined;
+  if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(resource)))
+    return undefined;
   // A sidecar keeps the name that it was given, under whichever naming.
   const given = sidecar && namedVariables(sidecar).FLYBALL_AGENT;
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;

@@ -50,6 +50,11 @@ export class ClusterPolicies implements PolicySource {
     return this.#watchers.some(({ isStale }) => isStale);
   }
 
+  /** See `ResourceWatcher.isWatching`. */
+  get isWatching(): boolean {
+    return this.#watchers.every(({ isWatching }) => isWatching);
+  }
+
   /** See `ResourceWatcher.version`. */
   get version(): string {
     return this.#watchers.map(({ version }) => version).join(' ');

@@ -15,8 +15,10 @@ export type SelectablePods<Pod extends AgentPod> = {
 export type PodSelection<Pod extends AgentPod> = {
   /** The pods that have a sidecar, or need one. */
   readonly pods: readonly Pod[];
-  /** Pods that match the selectors, but have no sidecar and need none. */
+  /** Pods that match the selectors, have no sidecar, and would get none from a restart. */
   readonly leftOut: readonly Pod[];
+  /** Those of `leftOut` that opted out, themselves or by their namespace. Databases are omitted. */
+  readonly optedOut: readonly Pod[];
   /** Namespaces in which no pod has a sidecar, although a pod that matches may be an agent. */
   readonly bareNamespaces: readonly string[];
 };
@@ -44,21 +46,34 @@ export function selectPods<Pod extends AgentPod>(
       pod.isInjected || (!isExempt(pod, wish) && (pod.role !== 'unknown' || countsUnknown));
     const matching = all.filter((pod) => holdsFor(selector, pod.labels));
     const isListed = isBare && matching.some((pod) => !isExempt(pod, wish));
-    return [
-      { name, isListed, pods: matching.filter(counts), leftOut: matching.filter((pod) => !counts(pod)) },
-    ];
+    const leftOut = matching.filter((pod) => !counts(pod));
+    const optedOut = leftOut.filter((pod) => hasOptedOut(pod, wish));
+    return [{ name, isListed, pods: matching.filter(counts), leftOut, optedOut }];
   });
   return {
     pods: parts.flatMap(({ pods }) => pods),
     leftOut: parts.flatMap(({ leftOut }) => leftOut),
+    optedOut: parts.flatMap(({ optedOut }) => optedOut),
     bareNamespaces: parts.filter(({ isListed }) => isListed).map(({ name }) => name),
   };
 }
 
+/**
+ * True for a pod without a sidecar that has a variable of a provider. If it opts out, it breaks the policies that select
+ * it: only their authors may exempt an agent, by a selector.
+ */
+export function isAgent({ role }: AgentPod): boolean {
+  return role === 'agent' || role === 'opted-out-agent';
+}
+
 /** `wish` is the inject label of the pod's namespace. */
-function isExempt({ role }: AgentPod, wish: string | undefined): boolean {
-  if (role === 'opted-in') return false;
-  return role === 'opted-out' || role === 'system' || role === 'database' || wish === 'disabled';
+function isExempt(pod: AgentPod, wish: string | undefined): boolean {
+  return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, wish);
+}
+
+function hasOptedOut({ role }: AgentPod, wish: string | undefined): boolean {
+  if (role === 'opted-out' || role === 'opted-out-agent') return true;
+  return wish === 'disabled' && (role === 'agent' || role === 'unknown');
 }
 
 /** True if the selector requires a label. A selector that only excludes also matches unrelated pods. */

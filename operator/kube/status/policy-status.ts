@@ -6,11 +6,12 @@ import type { Policy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
 import type { Sighting } from '../../../wire/pod-traffic.ts';
+import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
-import { type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
+import { isAgent, type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
 
 /** A pod that runs. */
@@ -59,7 +60,7 @@ const MAX_MESSAGE = 8_192;
 /** The most names listed in a message. */
 const MAX_NAMED = 3;
 
-const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], bareNamespaces: [] };
+const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], optedOut: [], bareNamespaces: [] };
 
 /** The status of a policy as it should be now. */
 export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
@@ -83,15 +84,23 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
     ...verdict,
     message: toPrintable(verdict.message, MAX_MESSAGE),
     observedGeneration: generation,
-    lastTransitionTime:
-      sinceOf(resource, type, verdict) ?? new Date(wallMs).toISOString().replace(/\.\d+/, ''),
+    lastTransitionTime: sinceOf(resource, type, verdict) ?? toStatusTime(wallMs),
   }));
   return {
     observedGeneration: generation,
     ...(revision !== undefined && { revision }),
-    targets: { pods: pods.length, injected: injected.length, enforcing: injected.length - late.length },
+    targets: {
+      pods: countPods(selection),
+      injected: injected.length,
+      enforcing: injected.length - late.length,
+    },
     conditions,
   };
+}
+
+/** A time as Kubernetes writes it, in whole seconds. */
+export function toStatusTime(wallMs: number): string {
+  return new Date(wallMs).toISOString().replace(/\.\d+/, '');
 }
 
 /**
@@ -105,7 +114,7 @@ function toRevision({ text, generation, status }: PolicyResource, view: ClusterV
 
 function toAccepted({ parsed }: PolicyResource): Verdict {
   if (parsed.kind === 'valid')
-    return { status: 'True', reason: 'Valid', message: parsed.warnings.join('; ') };
+    return { status: 'True', reason: 'Valid', message: parsed.warnings.join('; ') || 'the policy is valid' };
   const isExpression = parsed.problems.every(({ path }) => path.endsWith('.when'));
   return {
     status: 'False',
@@ -138,13 +147,10 @@ function toEnforced(
     const message = `labels have changed, and these sidecars are too old to follow: ${namesOf(misselected)}. ${UPGRADE}`;
     return { status: 'False', reason: 'SidecarsOutdated', message };
   }
+  const withoutSidecar = toSidecarVerdict({ pods, ...rest }, view);
+  if (withoutSidecar !== undefined) return withoutSidecar;
   if (pods.length === 0)
     return { status: 'Unknown', reason: 'NoPods', message: `it selects no running pod${toRemarks(rest)}` };
-  const bare = pods.filter(({ isInjected }) => !isInjected);
-  if (bare.length > 0) {
-    const message = `${bare.length} of ${pods.length} pods have no sidecar: ${namesOf(bare)}${toRemarks(rest)}. ${INJECT}`;
-    return { status: 'False', reason: 'PodsNotInjected', message };
-  }
   const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
   if (leaking[0]?.ungoverned !== undefined) {
     const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
@@ -171,31 +177,60 @@ function toEnforced(
 
 const UPGRADE = 'Run kubectl flyball upgrade -n NAMESPACE';
 
+/** The pods that must obey the policy. */
+function countPods({ pods, optedOut }: PodSelection<AgentPod>): number {
+  return pods.length + optedOut.filter(isAgent).length;
+}
+
+/** The condition `Enforced` if pods that must obey the policy have no sidecar; undefined if all have one. */
+function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView): Verdict | undefined {
+  const bare = selection.pods.filter(({ isInjected }) => !isInjected);
+  const agents = selection.optedOut.filter(isAgent);
+  const isRequested = ({ role, namespace }: AgentPod): boolean =>
+    role === 'opted-in' || view.namespaceLabels.get(namespace)?.[POD_KEYS.injectLabel.key] === 'enabled';
+  const causes = [
+    { pods: bare, what: 'have no sidecar', fix: bare.every(isRequested) ? RESTART : INJECT },
+    { pods: agents, what: "opted out and have a provider's variable", fix: OPT_IN },
+  ].filter(({ pods }) => pods.length > 0);
+  if (causes.length === 0) return undefined;
+  const total = countPods(selection);
+  const named = causes.map(({ pods, what }) => `${pods.length} of ${total} pods ${what}: ${namesOf(pods)}`);
+  return {
+    status: 'False',
+    reason: bare.length > 0 ? 'PodsNotInjected' : 'PodsOptedOut',
+    message: [named.join('; ') + toRemarks(selection), ...causes.map(({ fix }) => fix)].join('. '),
+  };
+}
+
 const INJECT =
   'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
 
+const RESTART =
+  'Restart the pods that ask for a sidecar: they may have started before their label, or while no operator ran. If they still get none, kubectl flyball doctor says why';
+
+const OPT_IN =
+  'Label the agents that opted out flyball.dev/inject=enabled, remove that annotation if they have it, and restart them. To exempt them, exclude them in the selector of this policy';
+
 /**
- * Describes the pods that the policy matches but does not govern; '' for none. It has no counts, which would change the
- * status with every pod in the cluster.
+ * Describes the pods that the policy matches but that need not obey it; '' for none. Only those that opted out are
+ * counted and named, because the others would change the status with every pod in the cluster.
  */
-function toRemarks({ leftOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
+function toRemarks({ leftOut, optedOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
+  const named = new Set(optedOut);
   const kinds = Object.entries(LEFT_OUT)
-    .filter(([role]) => leftOut.some((pod) => pod.role === role))
+    .filter(([role]) => leftOut.some((pod) => pod.role === role && !named.has(pod)))
     .map(([, words]) => words);
+  const others = optedOut.filter((pod) => !isAgent(pod));
+  const count = others.length === 1 ? '1 pod' : `${others.length} pods`;
+  const all = others.length === 0 ? kinds : [`${count} that opted out (${namesOf(others)})`, ...kinds];
   const where = bareNamespaces.length === 1 ? 'the namespace' : 'the namespaces';
   return [
     bareNamespaces.length === 0 ? '' : `; no pod has a sidecar in ${where} ${someOf(bareNamespaces)}`,
-    kinds.length === 0 ? '' : `; left out: ${[...new Set(kinds)].join(', ')}`,
+    all.length === 0 ? '' : `; left out: ${all.join(', ')}`,
   ].join('');
 }
 
-const LEFT_OUT = {
-  'opted-out': 'pods that opted out',
-  // Only the label of its namespace leaves an agent out.
-  agent: 'pods that opted out',
-  database: 'databases',
-  unknown: 'pods that ask for no sidecar',
-} as const;
+const LEFT_OUT = { database: 'databases', unknown: 'pods that ask for no sidecar' } as const;
 
 const OWNER_MISSING: Verdict = {
   status: 'False',

@@ -1,35 +1,62 @@
 // The last step of policy-flow.ts on a cluster: writes the status of each policy resource.
 
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
+import { toFullestLimits } from '../../../core/view/limit-view.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import { LimitExchange } from '../../page/limit-exchange.ts';
 import type { RegistryState } from '../../registry/registry.ts';
 import type { ReplicaState } from '../../replica-state.ts';
 import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
+import type { RunningReplica } from '../../start-replica.ts';
 import type { Reading, Store } from '../../store/store.ts';
+import { repeat } from '../api/repeat.ts';
 import { byNamespace } from '../pods/agent-pod.ts';
 import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import { ROUND_MS } from './confirmation.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import { SidecarLabels } from './sidecar-labels.ts';
+import { StatusConfirmer } from './status-confirmer.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
 const CLOSE_GRACE_MS = 5_000;
 
+type StatusParts = Omit<ClusterViewerOptions, 'state'> &
+  Omit<StatusWriterOptions, 'view'> & {
+    readonly store: Store;
+    readonly replica: Pick<RunningReplica, 'ownedLimits' | 'state'>;
+  };
+
 /** Keeps every status up to date until the lifecycle stops. Writes only while this replica is the publisher. */
-export function startStatus(
-  options: ClusterViewerOptions & Omit<StatusWriterOptions, 'view'>,
-  lifecycle: Lifecycle,
-): void {
-  const viewer = new ClusterViewer(options);
+export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lifecycle): void {
+  const viewer = new ClusterViewer({ ...options, state: () => replica.state });
   lifecycle.onStop('cluster view', () => viewer.close(), 0);
   const writer = new StatusWriter({ ...options, view: () => viewer.view });
   lifecycle.onStop('status writer', () => writer.close(), CLOSE_GRACE_MS);
+  const fullest = new LimitExchange({
+    ...options,
+    name: replica.state.replica,
+    folder: 'fullest/',
+    own: () => toFullestLimits(replica.ownedLimits),
+    members: () => [...(replica.state.cluster?.members.keys() ?? [])],
+  });
+  lifecycle.onStop('exchange of the fullest limits', fullest.begin(), 0);
+  const confirmer = new StatusConfirmer({ ...options, fullest, view: () => viewer.currentView });
+  const onError = (error: unknown): void =>
+    options.log.warn('failed to confirm the status of policies: kubectl flyball doctor may say why', {
+      error,
+    });
+  lifecycle.onStop(
+    'status confirmer',
+    repeat(ROUND_MS, () => confirmer.confirm(), onError),
+    0,
+  );
 }
 
 type ClusterViewerOptions = {
-  readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
-  readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
+  readonly policies: Pick<ClusterPolicies, 'isSynced' | 'isWatching' | 'resources' | 'version'>;
+  readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
   readonly store: Pick<Store, 'watch'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
@@ -71,6 +98,12 @@ export class ClusterViewer {
     if (this.#last?.version !== version)
       this.#last = { version, view: this.#build(this.#register, ownerless) };
     return this.#last.view;
+  }
+
+  /** As `view`, but undefined while changes may be missing from it: a watch is broken, or etcd is unavailable. */
+  get currentView(): ClusterView | undefined {
+    const { policies, watch, state } = this.#options;
+    return policies.isWatching && watch.isWatching && state().isMember ? this.view : undefined;
   }
 
   close(): void {

@@ -1,6 +1,6 @@
 // The final status of a policy at an uninstall. Nothing updates it afterwards, so every condition is Unknown.
 
-import type { StatusCondition } from './policy-status.ts';
+import { type StatusCondition, toStatusTime } from './policy-status.ts';
 
 /** The reason of all its conditions. */
 export const UNINSTALLED = 'Uninstalled';
@@ -12,7 +12,7 @@ export function toUninstalledStatus(
   observedGeneration: number,
   wallMs: number,
 ): { readonly observedGeneration: number; readonly conditions: readonly StatusCondition[] } {
-  const lastTransitionTime = new Date(wallMs).toISOString().replace(/\.\d+/, '');
+  const lastTransitionTime = toStatusTime(wallMs);
   const conditions = ['Accepted', 'Published', 'Enforced', 'Ready'].map((type) => ({
     type,
     status: 'Unknown' as const,

@@ -38,6 +38,15 @@ function policies(...given: ClusterSnapshot['policies']): Partial<ClusterSnapsho
   return { policies: given };
 }
 
+function optedOut(container: Partial<PodResource['spec']['containers'][number]>): PodResource {
+  const pod = barePod({ labels: { 'flyball.dev/inject': 'disabled' } });
+  return { ...pod, spec: { containers: [{ name: 'agent', ...container }] } };
+}
+
+function confirmed(lastConfirmedTime: string): ClusterSnapshot['policies'][number] {
+  return policyOf('review', { limits: [limitOf('calls', 600)] }, { status: { lastConfirmedTime } });
+}
+
 const BOUNDS = { name: 'bounds', namespace: 'agents' };
 
 /** With a Deployment that has no pod yet. */
@@ -54,11 +63,15 @@ function missing(missingMs: number): ClusterSnapshot['replicas'][number] {
   return replicaOf({ store: 'well', missing: [{ namespace: 'agents', name: 'lost', missingMs }] });
 }
 
-const OLD_DEFINITIONS = JSON.parse(
-  JSON.stringify(HEALTHY.definitions, (name, value: unknown) =>
-    name === 'properties' ? { ...mapOf(value), failureMode: undefined } : value,
-  ),
-) as ClusterSnapshot['definitions'];
+function definitionsWithout(field: string): ClusterSnapshot['definitions'] {
+  return JSON.parse(
+    JSON.stringify(HEALTHY.definitions, (name, value: unknown) =>
+      name === 'properties' ? { ...mapOf(value), [field]: undefined } : value,
+    ),
+  ) as ClusterSnapshot['definitions'];
+}
+
+const OLD_DEFINITIONS = definitionsWithout('failureMode');
 
 const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapshot>, says: RegExp])[] = [
   [
@@ -132,6 +145,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   ['crd-missing', { definitions: HEALTHY.definitions.slice(0, 1) }, /clusterratelimitpolicies\.flyball\.dev/],
   ['crd-old', { definitions: OLD_DEFINITIONS }, /does not know spec\.failureMode/],
   [
+    'crd-old',
+    { definitions: definitionsWithout('lastConfirmedTime') },
+    /does not know status\.lastConfirmedTime/,
+  ],
+  [
     'field-dropped',
     policies(
       policyOf(
@@ -174,6 +192,21 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     'pods-skipped',
     { pods: [OPERATOR, ETCD, barePod({ hostNetwork: true })] },
     /1 pod can have no sidecar: with hostNetwork/,
+  ],
+  [
+    'agents-opted-out',
+    { pods: [OPERATOR, ETCD, optedOut({ env: [{ name: 'OPENAI_API_KEY' }] })] },
+    /deployment\/review in agents: .*1 pod with a provider's variable.*kubectl patch deployment\/review.*"enabled"/,
+  ],
+  [
+    'pods-opted-out',
+    { pods: [OPERATOR, ETCD, optedOut({ envFrom: [{ secretRef: { name: 'keys' } }] })] },
+    /deployment\/review in agents: .*1 pod whose envFrom may hold/,
+  ],
+  [
+    'status-unconfirmed',
+    policies(confirmed('2025-12-31T23:58:59Z'), confirmed('2025-12-31T23:55:00Z')),
+    /last confirmed 5 ?m.* ago, and that of 1 more.*kubectl logs/,
   ],
   [
     'calls-ungoverned',
@@ -470,6 +503,11 @@ describe('the doctor', () => {
   it('names no sidecar as missing that some replica has seen within a minute', () => {
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), missing(59_999)] })).toEqual([]);
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
+  });
+
+  it("judges a confirmation by the cluster's clock, not by this machine's", () => {
+    const recent = policies(confirmed('2025-12-31T23:59:00Z'));
+    expect(lines({ ...HEALTHY, ...recent, wallMs: NOW_MS + 600_000 })).toEqual([]);
   });
 
   it('has a row for every check', () => {

@@ -41,8 +41,14 @@ function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): (
     status: { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] },
   });
   const viewer = new ClusterViewer({
-    policies: { isSynced: true, resources: [], version: '1' },
-    watch: { isSynced: true, version: '1', namespaceLabels: new Map(), pods: new Map([['agents/a', pod]]) },
+    policies: { isSynced: true, isWatching: true, resources: [], version: '1' },
+    watch: {
+      isSynced: true,
+      isWatching: true,
+      version: '1',
+      namespaceLabels: new Map(),
+      pods: new Map([['agents/a', pod]]),
+    },
     store: createMemoryStore(createClock(), world.keys),
     state: () => replica.state,
   });

@@ -1,7 +1,7 @@
 // Which pods without a sidecar keep a policy from being enforced, and what its status says of the others.
 
 import { readFileSync } from 'node:fs';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { LabelSet } from '../../../../core/policy/value/selector.ts';
 import { conditionOf, type Resource } from '../../../../operator/kube/api/resource.ts';
@@ -29,15 +29,20 @@ const KEY = { env: [{ name: 'OPENAI_API_KEY' }] };
 const POSTGRES = { image: 'registry.example.com:5000/library/postgres:17@sha256:12' };
 const OPTED_OUT = { labels: { team: 'a', [INJECT]: 'disabled' } };
 
+const OWN = { labels: { ...OPTED_OUT.labels, 'app.kubernetes.io/name': 'flyball' } };
+
 const ANY = readPolicy(allow(1));
 const TEAM = readPolicy(allow(1, { selector: { matchLabels: { team: 'a' } } }));
+const EXEMPTING = readPolicy(
+  allow(1, { selector: { matchExpressions: [{ key: INJECT, operator: 'NotIn', values: ['disabled'] }] } }),
+);
 const EXAMPLE = readPolicyResource(
   'ClusterRateLimitPolicy',
   parse(readFileSync(new URL('../../../../examples/policies/cluster.yaml', import.meta.url), 'utf8')),
 );
 
 /** `wish`: the label of the namespace agents. */
-function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: string): string {
+function statusOf(policy: PolicyResource, pods: readonly Resource[], wish?: string): Resource {
   const namespaces = ['agents', 'flyball', 'kube-system', 'shop'].map((name): [string, LabelSet] => [
     name,
     {
@@ -52,7 +57,12 @@ function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: st
     namespaceLabels: new Map(namespaces),
     pods: byNamespace(pods.map((each) => ({ ...readAgentPod(each), enforced: 7 }))),
   };
-  const { status, message } = conditionOf(toPolicyStatus(policy, view, 0), 'Enforced');
+  return toPolicyStatus(policy, view, 0);
+}
+
+/** The status of the condition, and the first sentence of its message. */
+function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: string): string {
+  const { status, message } = conditionOf(statusOf(policy, pods, wish), 'Enforced');
   return `${status} ${String(message).split('. ')[0]}`;
 }
 
@@ -68,10 +78,10 @@ it.each([
 it('the example for the whole cluster is enforced beside pods that are no agents, and says what it leaves out', () => {
   const others = [
     ...[pod('agents/db', POSTGRES), pod('agents/web', {}, OPTED_OUT), pod('shop/cart')],
-    ...[pod('flyball/operator', {}, OPTED_OUT), pod('kube-system/dns')],
+    ...[pod('flyball/operator', {}, OWN), pod('kube-system/dns')],
   ];
   expect(enforcedOf(EXAMPLE, [GOVERNED, ...others], 'enabled')).toBe(
-    'True 1/1 sidecars at revision 7; no pod has a sidecar in the namespace shop; left out: pods that opted out, databases, pods that ask for no sidecar',
+    'True 1/1 sidecars at revision 7; no pod has a sidecar in the namespace shop; left out: 1 pod that opted out (agents/web), databases, pods that ask for no sidecar',
   );
 });
 
@@ -93,17 +103,60 @@ it.each<[string, PolicyResource, Resource, string?]>([
 });
 
 it.each<[string, PolicyResource, Resource, string?]>([
-  ['opts out by its label', TEAM, pod('agents/x', KEY, OPTED_OUT), 'enabled'],
-  [
-    'opts out by its annotation',
-    TEAM,
-    pod('agents/x', KEY, { annotations: { [INJECT]: 'false' } }),
-    'enabled',
-  ],
-  ['is in a namespace that opts out', TEAM, pod('agents/x', KEY), 'disabled'],
+  ['is a database that opts out', TEAM, pod('agents/x', POSTGRES, OPTED_OUT), 'enabled'],
+  ['is an agent that opts out, and the selector excludes it', EXEMPTING, pod('agents/x', KEY, OPTED_OUT)],
   ['has the port of a database', TEAM, pod('agents/x', { ports: [{ containerPort: 5432 }] }), 'enabled'],
   ['is a static pod', TEAM, pod('agents/x', {}, { annotations: { 'kubernetes.io/config.mirror': 'a' } })],
   ['runs beside one that opted in, and nothing names it', ANY, pod('agents/x')],
 ])('a pod without a sidecar is no error when it %s', (_, policy, bare, wish = undefined) => {
   expect(enforcedOf(policy, [GOVERNED, bare], wish)).toMatch(/^True 1\/1 sidecars/);
+});
+
+describe.each<[string, Resource, string]>([
+  ['its label', OPTED_OUT, 'enabled'],
+  ['its annotation', { annotations: { [INJECT]: 'false' } }, 'enabled'],
+  ['its namespace', {}, 'disabled'],
+])('a pod that opts out by %s', (_, metadata, wish) => {
+  it('makes the policy False if it is an agent, and is counted and named with the fix', () => {
+    const status = statusOf(TEAM, [GOVERNED, pod('agents/x', KEY, metadata)], wish);
+    expect(status.targets).toEqual({ pods: 2, injected: 1, enforcing: 1 });
+    expect(conditionOf(status, 'Enforced')).toMatchObject({
+      status: 'False',
+      reason: 'PodsOptedOut',
+      message: expect.stringMatching(
+        /^1 of 2 pods opted out .*: agents\/x\. Label .*inject=enabled.*selector/,
+      ),
+    });
+  });
+
+  it('makes the policy False if it is its only agent', () => {
+    expect(enforcedOf(TEAM, [pod('agents/x', KEY, metadata)], wish)).toMatch(/^False 1 of 1 pods opted out/);
+  });
+
+  it('leaves the policy True if nothing shows that it is an agent, and is counted and named', () => {
+    expect(enforcedOf(TEAM, [GOVERNED, pod('agents/x', {}, metadata)], wish)).toBe(
+      'True 1/1 sidecars at revision 7; left out: 1 pod that opted out (agents/x)',
+    );
+  });
+});
+
+it('an agent cannot hide behind the labels of Flyball or the image of a database', () => {
+  const hidden = [pod('agents/x', KEY, OWN), pod('agents/y', { ...POSTGRES, ...KEY }, OPTED_OUT)];
+  expect(enforcedOf(TEAM, [GOVERNED, ...hidden])).toMatch(/^False 2 of 3 pods opted out/);
+});
+
+it('a pod that started during an outage is told to restart, and does not hide one that opted out', () => {
+  const status = statusOf(TEAM, [pod('agents/late', KEY), pod('agents/x', KEY, OPTED_OUT)], 'enabled');
+  expect(conditionOf(status, 'Enforced')).toMatchObject({
+    reason: 'PodsNotInjected',
+    message: expect.stringMatching(
+      /no sidecar: agents\/late; 1 of 2 pods opted out .*agents\/x.*\. Restart /,
+    ),
+  });
+});
+
+it('a pod without a sidecar counts until it has stopped, because it can call during its grace period', () => {
+  const ending = pod('agents/x', KEY, { deletionTimestamp: '2026-01-01T00:00:00Z' });
+  expect(readAgentPod({ ...ending, status: { phase: 'Running' } }).isRunning).toBe(true);
+  expect(readAgentPod({ ...ending, status: { phase: 'Failed' } }).isRunning).toBe(false);
 });

@@ -190,6 +190,7 @@ describe('the status of a policy', () => {
     const status = statusOf(body, view);
     expect(status.conditions.map((each) => `${each.status} ${each.reason}`)).toEqual(told.conditions);
     expect(conditionOf(status, 'Enforced').message).toMatch(told.message);
+    expect(status.conditions.map(({ message }) => message)).not.toContain('');
   });
 
   it('says since when each condition is as it is: only another status changes that', () => {

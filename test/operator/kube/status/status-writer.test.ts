@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import type { EventText } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -25,6 +25,7 @@ let policies: ClusterPolicies;
 let watch: ClusterWatch;
 let viewer: ClusterViewer;
 let isPublisher: boolean;
+let isMember: boolean;
 let said: EventText[];
 const writers: StatusWriter[] = [];
 
@@ -35,11 +36,12 @@ beforeEach(() => {
   policies = new ClusterPolicies(api, { authors: async () => new Map() }, SILENT, () => []);
   watch = new ClusterWatch(api, SILENT);
   isPublisher = true;
+  isMember = true;
   viewer = new ClusterViewer({
     policies,
     watch,
     store,
-    state: () => ({ ...ownedBut(), isPublisher, registry: active() }),
+    state: () => ({ ...ownedBut(), isPublisher, isMember, registry: active() }),
   });
   said = [];
 });
@@ -183,5 +185,32 @@ describe('the status of policies', () => {
     await until(() => reasonOf('p39'), Boolean);
     await lookAgain('q');
     expect(written().toSorted()).toEqual([...names, 'q']);
+  });
+});
+
+describe('the view by which statuses are confirmed', () => {
+  it('is missing while etcd is unavailable', async () => {
+    await until(() => viewer.currentView, Boolean);
+    isMember = false;
+    expect([viewer.view === undefined, viewer.currentView]).toEqual([false, undefined]);
+  });
+
+  it('is missing from a broken watch until the next list', async () => {
+    const broken = new FakeApi();
+    broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
+    const pods = new ClusterWatch(broken, SILENT);
+    const state = () => ({ ...ownedBut(), isPublisher, registry: active() });
+    const other = new ClusterViewer({ policies, watch: pods, store, state });
+    onTestFinished(() => pods.close());
+    onTestFinished(() => other.close());
+    await until(() => other.currentView, Boolean);
+    broken.before = () => {
+      throw new Problem('UNAVAILABLE', 'the list timed out');
+    };
+    broken.put('/api/v1/namespaces/agents/pods/one', {});
+    await until(() => other.currentView === undefined, Boolean);
+    expect(other.view).toBeDefined();
+    broken.before = () => undefined;
+    await until(() => other.currentView, Boolean);
   });
 });

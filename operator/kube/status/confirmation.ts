@@ -1,0 +1,39 @@
+// The pace at which statuses are confirmed, and when a confirmation is overdue.
+//
+// Nothing can write `Unknown` while no operator runs. So each status carries the time at which it was last found to be
+// correct, and readers judge its age. The writes have a fixed budget: with many policies, they take turns.
+
+import type { Resource } from '../api/resource.ts';
+
+/** The pause between two rounds, and the most writes of one round: 120 a minute. */
+export const ROUND_MS = 5_000;
+export const WRITES_PER_ROUND = 10;
+
+/** A status is not confirmed again within this time. */
+export const CONFIRM_EVERY_MS = 20_000;
+
+const FRESH_MS = 60_000;
+
+/** Half of the writes always go to the longest wait, which makes 60 a minute. The rest is slack for slow rounds. */
+const TURNS_PER_MINUTE = 50;
+
+/** In milliseconds since 1970; 0 if the status was never confirmed. */
+export function confirmedMsOf({ lastConfirmedTime }: Resource): number {
+  return Date.parse(String(lastConfirmedTime)) || 0;
+}
+
+/**
+ * Those of all policies whose confirmation is overdue, the oldest first. That is all of them if none was confirmed
+ * within a minute, and otherwise those that missed their turn. Policies that were never confirmed are omitted, because
+ * earlier versions confirm nothing.
+ */
+export function findUnconfirmed<Policy extends { readonly status: Resource }>(
+  policies: readonly Policy[],
+  wallMs: number,
+): readonly Policy[] {
+  const ageOf = ({ status }: Policy): number => wallMs - confirmedMsOf(status);
+  const confirmed = policies.filter(({ status }) => confirmedMsOf(status) > 0);
+  const isConfirming = confirmed.some((policy) => ageOf(policy) <= FRESH_MS);
+  const maxAgeMs = FRESH_MS * (isConfirming ? Math.ceil(policies.length / TURNS_PER_MINUTE) : 1);
+  return confirmed.filter((policy) => ageOf(policy) > maxAgeMs).sort((a, b) => ageOf(b) - ageOf(a));
+}

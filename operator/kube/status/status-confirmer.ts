@@ -1,0 +1,133 @@
+// Writes `lastConfirmedTime` and `fullestLimit` into the status of policies, at the pace of confirmation.ts.
+//
+// Invariant: a time is written only if a current view gave the same condition `Enforced` as the resource had at that
+// time. The write names the resource's version, so it cannot land on a status that was not checked.
+
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import type { LimitExchange } from '../../page/limit-exchange.ts';
+import type { ApiClient } from '../api/api-client.ts';
+import { conditionOf, type Resource } from '../api/resource.ts';
+import type { PolicyResource } from '../policies/policy-resource.ts';
+import { applyStatus } from './apply-status.ts';
+import { CONFIRM_EVERY_MS, confirmedMsOf, WRITES_PER_ROUND } from './confirmation.ts';
+import { type ClusterView, toPolicyStatus, toStatusTime } from './policy-status.ts';
+
+export type StatusConfirmerOptions = {
+  readonly client: Pick<ApiClient, 'apply'>;
+  readonly clock: Clock;
+  /** The fullest limit of each policy, from all replicas. */
+  readonly fullest: Pick<LimitExchange, 'read'>;
+  /** As `ClusterViewer.currentView`. */
+  view(): ClusterView | undefined;
+};
+
+/**
+ * With a manager of their own, these fields and the rest of the status leave each other alone. And an older CRD, which
+ * rejects them, still gets the rest.
+ */
+const FIELD_MANAGER = 'flyball-confirmation';
+
+/** A policy whose use has changed by this many percentage points need not wait for its turn. */
+const URGENT_POINTS = 10;
+
+/** The longest reuse of what the replicas reported. Each report reads every key. */
+const USAGE_MS = 9_000;
+
+/** By `policyLabel`. */
+type FullestLimits = ReadonlyMap<string, { readonly name: string; readonly usedPercent: number }>;
+
+export class StatusConfirmer {
+  readonly #options: StatusConfirmerOptions;
+  /** When each policy last had its turn, by uid. A rejected write counts too, or it would take every turn. */
+  readonly #turnsMs = new Map<string, number>();
+  #usage: { readonly limits: FullestLimits; readonly atMs: number } | undefined;
+
+  constructor(options: StatusConfirmerOptions) {
+    this.#options = options;
+  }
+
+  /** Runs one round. Rejects with a Problem of the API server, after it has tried every write of the round. */
+  async confirm(): Promise<void> {
+    if (this.#findDue(this.#options.view()).length === 0) return;
+    const limits = await this.#readUsage();
+    // The view may have changed meanwhile. Nothing waits between here and the writes.
+    const view = this.#options.view();
+    if (view === undefined) return;
+    const wallMs = this.#options.clock.wallMs();
+    const lastConfirmedTime = toStatusTime(wallMs);
+    const chosen = choose(this.#findDue(view), limits, (policy) => isCorrect(policy, view, wallMs));
+    const writes = chosen.map((policy) =>
+      this.#write(policy, { lastConfirmedTime, fullestLimit: limits.get(policyLabel(policy)) }),
+    );
+    for (const result of await Promise.allSettled(writes))
+      if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** The longest wait first. A new publisher knows no turns, and goes by the times of its predecessor. */
+  #findDue(view: ClusterView | undefined): readonly PolicyResource[] {
+    if (view === undefined) return [];
+    const uids = new Set(view.policies.map(({ uid }) => uid));
+    for (const uid of this.#turnsMs.keys()) if (!uids.has(uid)) this.#turnsMs.delete(uid);
+    const nowMs = this.#options.clock.nowMs();
+    const waitOf = ({ uid }: PolicyResource): number =>
+      nowMs - (this.#turnsMs.get(uid) ?? Number.MIN_SAFE_INTEGER);
+    return view.policies
+      .filter((policy) => waitOf(policy) >= CONFIRM_EVERY_MS)
+      .sort((a, b) => waitOf(b) - waitOf(a) || confirmedMsOf(a.status) - confirmedMsOf(b.status));
+  }
+
+  /** Empty if the replicas cannot be asked. A full etcd must not keep statuses from being confirmed. */
+  async #readUsage(): Promise<FullestLimits> {
+    const { clock, fullest } = this.#options;
+    if (this.#usage === undefined || clock.nowMs() - this.#usage.atMs >= USAGE_MS) {
+      const { limits } = await fullest.read().catch(() => ({ limits: [] }));
+      const rows = limits.map(
+        ({ policy, limit: name, usedPercent }) => [policy, { name, usedPercent }] as const,
+      );
+      this.#usage = { limits: new Map(rows), atMs: clock.nowMs() };
+    }
+    return this.#usage.limits;
+  }
+
+  async #write(policy: PolicyResource, status: Resource): Promise<void> {
+    const { client, clock } = this.#options;
+    const apply = (path: string, body: Resource) => client.apply(path, body, FIELD_MANAGER);
+    this.#turnsMs.set(policy.uid, clock.nowMs());
+    try {
+      await applyStatus({ apply }, policy, status, policy.resourceVersion);
+    } catch (error) {
+      const { code } = toProblem(error);
+      if (code !== 'CONFLICT' && code !== 'NOT_FOUND') throw error;
+      // The policy has changed or is gone. If it still exists, the next round checks it again.
+      this.#turnsMs.delete(policy.uid);
+    }
+  }
+}
+
+/** The policies of one round. Up to half of them may skip the queue, because their use has changed. */
+function choose(
+  due: readonly PolicyResource[],
+  limits: FullestLimits,
+  canConfirm: (policy: PolicyResource) => boolean,
+): readonly PolicyResource[] {
+  const isUrgent = (policy: PolicyResource): boolean => {
+    const shown = Number(mapOf(policy.status.fullestLimit).usedPercent ?? 0);
+    return Math.abs((limits.get(policyLabel(policy))?.usedPercent ?? shown) - shown) >= URGENT_POINTS;
+  };
+  const urgent = due.filter(isUrgent).slice(0, WRITES_PER_ROUND / 2);
+  const chosen: PolicyResource[] = [];
+  // No more are checked than needed, because a check reads all pods of the policy.
+  for (const policy of new Set([...urgent, ...due]))
+    if (chosen.length < WRITES_PER_ROUND && canConfirm(policy)) chosen.push(policy);
+  return chosen;
+}
+
+/** Counts and names are not compared: while pods come and go, they always lag a little. */
+function isCorrect(policy: PolicyResource, view: ClusterView, wallMs: number): boolean {
+  const shown = conditionOf(policy.status, 'Enforced');
+  const actual = conditionOf(toPolicyStatus(policy, view, wallMs), 'Enforced');
+  return ['status', 'reason', 'observedGeneration'].every((field) => shown[field] === actual[field]);
+}
