@@ -104,6 +104,33 @@ describe('a user of a cluster', () => {
     );
   }, 120_000);
 
+  it('lets the admin of the namespace see usage, and lift their own stop but not that of the cluster admin', async () => {
+    await flyball.kubectl(
+      'create',
+      'rolebinding',
+      'maria',
+      '-n',
+      'agents',
+      '--clusterrole=admin',
+      '--user=maria',
+    );
+    const config = JSON.parse(await flyball.kubectl('config', 'view', '--raw', '--minify', '-o', 'json'));
+    config.users[0].user.as = 'maria';
+    const script =
+      'file=$(mktemp); trap \'rm "$file"\' EXIT; cat >"$file"; kubectl flyball $0 --kubeconfig "$file"';
+    const asMaria = (words: string) =>
+      flyball.cluster.run('sh', ['-c', script, `${words} -n agents`], JSON.stringify(config));
+    await expect.poll(() => asMaria('usage'), { timeout: 60_000 }).toContain('code-review');
+    await asMaria('stop --tool pay');
+    await asMaria('resume --tool pay');
+    await flyball.kubectl('flyball', 'stop', '--tool', 'pay', '-n', 'agents');
+    await expect(asMaria('resume --tool pay')).rejects.toThrow('Only cluster-wide rights');
+    await flyball.kubectl('flyball', 'resume', '--tool', 'pay', '-n', 'agents');
+    await expect
+      .poll(() => flyball.kubectl('events', '-n', 'agents'), { timeout: 30_000 })
+      .toContain('maria resumed namespace agents, tool pay');
+  }, 150_000);
+
   it('is asked when a budget is used up, and an approval lets the call of the pod go on', async () => {
     await flyball.apply('ask.yaml');
     await flyball.waitFor('Enforced=True');
