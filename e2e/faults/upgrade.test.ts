@@ -4,12 +4,15 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { runProgram } from '../cluster/program.ts';
 import { Installation } from '../installation.ts';
 
 /** A built checkout of that version: `make e2e-faults` makes it. */
 const RELEASED = process.env.FLYBALL_RELEASED ?? '';
+
+const UPGRADE = 'docs/kubernetes/production.md#upgrade';
 
 /** The user ann may make 200 calls, ever. */
 const BUDGET = `
@@ -71,30 +74,51 @@ async function callAsAnn(most: number): Promise<number> {
 const ofPods = (fields: string): Promise<string> =>
   flyball.kubectl('get', 'pods', '-n', 'agents', '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
 
+/** An export also has the current policies, which change. */
+async function readAuditEntries(): Promise<readonly string[]> {
+  const lines = (await flyball.kubectl('flyball', 'audit', 'list', '--json')).split('\n');
+  return lines.filter((line) => line.startsWith('{"revision"'));
+}
+
+/** They get a changed policy. */
+async function expectOldSidecarsServed(): Promise<void> {
+  expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:released\n'.repeat(4));
+  await flyball.apply('policy.yaml', (text) => `${text}  restrictedTools: [delete_all]\n`);
+  await expect
+    .poll(() => flyball.conditionOf('Enforced'), { timeout: 60_000 })
+    .toMatchObject({ status: 'True', observedGeneration: 2 });
+}
+
 it('an upgrade keeps agents running, their limit, budgets and the audit record', {
   timeout: 900_000,
 }, async () => {
   const agents = new AgentsUnderLimit(flyball);
   const processes = '{.metadata.uid} {.status.containerStatuses[*].restartCount}';
-  expect(await callAsAnn(100)).toBe(100);
-  const [before, record] = [
-    await ofPods(processes),
-    await flyball.kubectl('flyball', 'audit', 'list', '--json'),
-  ];
+  expect(await callAsAnn(80)).toBe(80);
+  const [before, entries] = [await ofPods(processes), await readAuditEntries()];
 
-  const seen = await agents.during(async () => {
-    await flyball.follow('docs/kubernetes/production.md#upgrade', { TAG: '0.1.0' });
+  // The two commands of the manual, one at a time. `:` is the shell's command that does nothing.
+  const ofChart = await agents.during(async () => {
+    await flyball.follow(UPGRADE, { TAG: VERSION, 'kubectl flyball': ':' });
+    await agents.recover(60_000);
+    await expectOldSidecarsServed();
+  });
+  // Between the measurements, because the rate does not apply to ann, and the meter counts every call.
+  expect(await callAsAnn(20)).toBe(20);
+  const ofSidecars = await agents.during(async () => {
+    await flyball.follow(UPGRADE, { 'helm upgrade': ':' });
     await agents.recover(60_000);
   });
 
-  expect(seen.over).toBe(0);
+  expect([ofChart.over, ofSidecars.over]).toEqual([0, 0]);
   expect(await ofPods(processes)).toBe(before);
-  expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:0.1.0\n'.repeat(4));
+  expect(await ofPods('{.spec.initContainers[0].image}')).toBe(`${IMAGE}\n`.repeat(4));
   await flyball.waitFor('Enforced=True');
   const left = await callAsAnn(200);
   expect(left).toBeLessThanOrEqual(100);
   // An owner that ends while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
   expect(left).toBeGreaterThanOrEqual(88);
-  expect(await flyball.kubectl('flyball', 'audit', 'list', '--json')).toContain(record);
+  // One policy was changed since.
+  expect((await readAuditEntries()).slice(0, -1)).toEqual(entries);
   await flyball.kubectl('flyball', 'audit', 'verify');
 });
