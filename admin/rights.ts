@@ -9,6 +9,9 @@ import { Problem } from '../runtime/problem.ts';
 /** The most stops per namespace for users with rights in only some namespaces. A control plane holds 256 in all. */
 const MAX_IN_NAMESPACE = 32;
 
+/** From this many stops on, only cluster-wide rights add one. Otherwise eight namespaces could leave them no room. */
+const MAX_BEFORE_RESERVE = 192;
+
 /** Throws a Problem (FORBIDDEN) unless `acts` includes the namespace, which is undefined for cluster-wide actions. */
 export function checkRight(acts: NamespaceScope, namespace: string | undefined): void {
   if (reaches(acts, namespace)) return;
@@ -30,14 +33,24 @@ export function authorizeStop(
   checkRight(acts, namespace);
   const action = { ...wanted, rights: 'namespace' } as const;
   checkProtection(stops, action);
-  const others = activeAt(stops, action.atMs).filter(
-    (each) => namespaceOfStop(each) === namespace && !isSameTarget(each.target, action.target),
-  );
-  if (action.kind === 'resume' || others.length < MAX_IN_NAMESPACE) return action;
-  throw new Problem(
-    'EXHAUSTED',
-    `This namespace has ${others.length} stops: resume one, or write the stop into a policy.`,
-  );
+  if (action.kind === 'stop') checkRoom(activeAt(stops, action.atMs), action);
+  return action;
+}
+
+/** A stop that replaces another needs no room. */
+function checkRoom(active: readonly StopAction[], stop: StopAction): void {
+  if (active.some(({ target }) => isSameTarget(target, stop.target))) return;
+  const own = active.filter((each) => namespaceOfStop(each) === namespaceOfStop(stop));
+  if (own.length >= MAX_IN_NAMESPACE)
+    throw new Problem(
+      'EXHAUSTED',
+      `This namespace has ${own.length} stops: resume one, or write the stop into a policy.`,
+    );
+  if (active.length >= MAX_BEFORE_RESERVE)
+    throw new Problem(
+      'EXHAUSTED',
+      'The cluster has too many stops: write the stop into a policy, or ask a cluster administrator.',
+    );
 }
 
 /**
