@@ -56,6 +56,9 @@ const MAX_REPLY_BYTES = 2 ** 20;
 /** How long an object is kept for its author to read. */
 const KEPT_MS = 60_000;
 
+/** The most objects that a sweep reads at once. With their replies, all of them could exceed an operator's memory. */
+const SWEEP_PAGE = 16;
+
 export class AdminRequests {
   /** Set once the replica has started. */
   admin: ReplicaAdmin | undefined;
@@ -95,10 +98,15 @@ export class AdminRequests {
   /** Deletes old objects, whichever replica served them. Rejects with the Problems of the API server. */
   async sweep(): Promise<void> {
     const { client, clock } = this.#parts;
-    const { items } = await client.send({ method: 'GET', path: PATH });
-    for (const { name, creationTimestamp } of listOf(items).map((item) => mapOf(mapOf(item).metadata)))
-      if (Date.parse(String(creationTimestamp)) + KEPT_MS < clock.wallMs())
-        await client.send({ method: 'DELETE', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+    let next = '';
+    do {
+      const query = { limit: String(SWEEP_PAGE), ...(next !== '' && { continue: next }) };
+      const { items, metadata } = await client.send({ method: 'GET', path: PATH, query });
+      for (const { name, creationTimestamp } of listOf(items).map((item) => mapOf(mapOf(item).metadata)))
+        if (Date.parse(String(creationTimestamp)) + KEPT_MS < clock.wallMs())
+          await client.send({ method: 'DELETE', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+      next = String(mapOf(metadata).continue ?? '');
+    } while (next !== '');
   }
 
   async #check({ name, user, namespace }: Claim): Promise<Viewer> {
