@@ -320,6 +320,13 @@ describe('an admin request', () => {
     expect(await outputOf('root', 'stops --history')).not.toContain('unproven');
   });
 
+  it('is rejected with a finalizer, which would keep it for ever and block an uninstall', async () => {
+    const request = requestOf(`stops-${'2'.repeat(32)}`);
+    const body = { ...request, metadata: { ...request.metadata, finalizers: ['example.com/keep'] } };
+    const reply = await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body });
+    expect(reply.body.message).toContain('no finalizers');
+  });
+
   it('cannot be listed by users, and is deleted after a minute', async () => {
     expect(() => server.kubectl('get', 'adminrequests', '--as', 'maria')).toThrow('cannot list');
     const { client, close } = await openClient(server);

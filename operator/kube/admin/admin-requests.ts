@@ -169,6 +169,9 @@ function readClaim({ object, userInfo }: Review): Claim {
     throw new Problem('INVALID', 'this is no request of kubectl flyball: use its commands');
   if (JSON.stringify(object).length > REQUEST_BYTES)
     throw new Problem('INVALID', `a request has at most ${REQUEST_BYTES} bytes`);
+  // No sweep could delete the object, and so no uninstall could delete its CRD.
+  if (listOf(mapOf(metadata).finalizers).length > 0)
+    throw new Problem('INVALID', 'a request may have no finalizers: remove them');
   if (isPod(user))
     throw new Problem('FORBIDDEN', 'the token of a pod cannot send admin requests: sign in as a person');
   return { name, uid, user, path, namespace: (typeof namespace === 'string' && namespace) || undefined };
