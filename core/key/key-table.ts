@@ -13,6 +13,7 @@ import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts'
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
+import { WithheldSlots } from './withheld-slots.ts';
 
 /** Bounds of the key table. */
 export type KeyBounds = {
@@ -104,6 +105,7 @@ export class KeyTable {
   /** Keys with a bucket of their own, over all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
   readonly #overflowSlots = new Set<Slot>();
+  readonly #withheld: WithheldSlots;
   #lastSweepMs = Number.NEGATIVE_INFINITY;
   readonly #emptyAtMs: number | undefined;
 
@@ -117,6 +119,7 @@ export class KeyTable {
     this.#buckets = buckets;
     this.#bounds = bounds;
     this.#use = use;
+    this.#withheld = new WithheldSlots(buckets);
     this.#emptyAtMs = emptyAtMs;
     this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);
   }
@@ -205,7 +208,7 @@ export class KeyTable {
     if (this.#isFull(pool, key)) this.sweep(nowMs);
     if (this.#isFull(pool, key)) return undefined;
     // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except of a gauge:
-    // slots return only to the bucket that they were taken from, so the new one would lack them for good.
+    // that may be idle slots that are leased for the other key, and the new one would lack them as long.
     const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const slot = this.#allocate(keys, key, nowMs, earlier);
@@ -217,6 +220,7 @@ export class KeyTable {
   sweep(nowMs: number): void {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
+    this.#withheld.release();
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
       const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);
@@ -257,17 +261,22 @@ export class KeyTable {
    */
   #allocate({ rule, pools }: RuleKeys, { trust, sharer }: Key, nowMs: number, earlier?: Slot): Slot {
     let level = rule.shape.capacity;
-    for (const slot of [pools[trust].overflow(sharer), pools[trust].lastResort, earlier]) {
-      if (slot === undefined) continue;
+    const from = [pools[trust].overflow(sharer), pools[trust].lastResort, earlier].filter(
+      (at) => at !== undefined,
+    );
+    for (const slot of from) {
       this.#buckets.refill(slot, nowMs);
       level = Math.min(level, this.#buckets.levelOf(slot));
     }
     const refillsFromMs = isRemembered(rule.shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
-    return this.#buckets.allocate(
+    const slot = this.#buckets.allocate(
       rule.shape,
       Math.min(level, this.#mostOf(rule.shape, nowMs)),
       refillsFromMs,
     );
+    // The level of a shared limit comes from its owner.
+    if (rule.shape.windowMs === 0 && !rule.shared) this.#withheld.add(slot, from);
+    return slot;
   }
 
   /** The highest level that a bucket with unknown history can have. */

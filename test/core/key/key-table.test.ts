@@ -318,6 +318,26 @@ describe('a table of keys', () => {
     });
   });
 
+  it('gives a key that leaves an overflow gauge its slots back as the calls there end', () => {
+    const shape = { capacity: 4, limit: 0, windowMs: 0 };
+    const gauge = createRule({ limit: 'running', unit: 'Concurrency', shape, per: ['user'] });
+    const { keys, buckets } = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 1 });
+    keys.apply([gauge], 0);
+    const slotOf = (user: string, nowMs: number): Slot => keys.slotOf(gauge, createCall({ user }), nowMs);
+    const first = slotOf('ann', 0);
+    buckets.chargeMore(first, 1);
+    const overflow = slotOf('ben', 0);
+    buckets.chargeMore(overflow, 3);
+    buckets.chargeMore(first, -1);
+    const levels = [0, 2, 1].map((ended, at) => {
+      const nowMs = 2_000 * (at + 1);
+      buckets.chargeMore(overflow, -ended);
+      keys.sweep(nowMs);
+      return buckets.levelOf(slotOf('ben', nowMs));
+    });
+    expect(levels).toEqual([1, 3, 4]);
+  });
+
   it('keeps unlisted agents apart from listed ones', () => {
     const byAgent = createRule({ limit: 'all', shape: SHAPE, per: ['agent'] });
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
