@@ -7,8 +7,8 @@ import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
+import type { RecordedPod } from './agent-records.ts';
 import type { ControlMetrics } from './metrics.ts';
-import type { RecordedPod } from './page/agent-records.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
 import type { Store } from './store/store.ts';
 

@@ -4,13 +4,13 @@ import type { Admin } from '../../admin/admin.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
 import type { PageSource } from '../../page/server/page-source.ts';
 import { readUsage } from '../../wire/usage-message.ts';
+import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { type SidecarStream, toResponse, type UsageOrActivity } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
-import { listAgents } from './agent-records.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
 

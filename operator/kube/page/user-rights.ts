@@ -21,7 +21,7 @@ export type UserRightsOptions = {
   namespaces(): readonly string[];
 };
 
-export type Rights = Pick<Viewer, 'reads' | 'acts'>;
+export type NamespaceRights = Pick<Viewer, 'reads' | 'acts'>;
 
 /** The verbs on policies that a user needs: `list` to read, `update` to act. */
 type Verb = 'list' | 'update';
@@ -43,7 +43,7 @@ const NOWHERE: NamespaceScope = new Set();
 
 export class UserRights {
   readonly #options: UserRightsOptions;
-  readonly #answers = new ResponseCache<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<NamespaceRights>(REMEMBERED_MS, MAX_REMEMBERED);
   /** The result of the last full search. Until the next one, only these namespaces are reviewed. */
   readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;
@@ -56,7 +56,7 @@ export class UserRights {
    * `acts` is a subset of `reads`, and `reads` of the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless
    * every review succeeds.
    */
-  of(user: ClusterUser, { namespaces, mayAct }: RightsScope): Promise<Rights> {
+  of(user: ClusterUser, { namespaces, mayAct }: RightsScope): Promise<NamespaceRights> {
     const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
     return this.#answers.get(key, this.#options.clock.nowMs(), async () => {
       const reads = await this.#reach(key, user, 'list', namespaces ? new Set(namespaces) : 'all');
@@ -68,7 +68,7 @@ export class UserRights {
    * The rights that matter for a request about one namespace, without a search of the others. Unlike a scope, it keeps
    * cluster-wide rights. Rejects like `of`.
    */
-  async about(user: ClusterUser, namespace: string): Promise<Rights> {
+  async about(user: ClusterUser, namespace: string): Promise<NamespaceRights> {
     const here = await this.of(user, { namespaces: [namespace], mayAct: true });
     const isClusterWide = async (verb: Verb): Promise<boolean> => {
       const may = this.#may(user, verb);

@@ -1,19 +1,19 @@
 // What `kubectl flyball agents` shows of a real replica and its sidecars.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { adminClient } from '../../../admin/client.ts';
-import { agentLines } from '../../../cli/kube/agents.ts';
-import { HOUR_MS, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
-import type { HistoryQuery } from '../../../core/history/usage-history.ts';
-import { parsePolicy } from '../../../core/policy/parse.ts';
-import { ClusterWatch } from '../../../operator/kube/pods/cluster-watch.ts';
-import { listAgents } from '../../../operator/page/agent-records.ts';
-import { call, startControlled } from '../../sidecar/control/controlled.ts';
-import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
-import { SILENT } from '../../silent-log.ts';
-import { ControlWorld } from '../control-world.ts';
-import { FakeApi } from '../kube/fake-api.ts';
+import { adminClient } from '../../admin/client.ts';
+import { agentLines } from '../../cli/kube/agents.ts';
+import { HOUR_MS, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
+import type { HistoryQuery } from '../../core/history/usage-history.ts';
+import { parsePolicy } from '../../core/policy/parse.ts';
+import { listAgents } from '../../operator/agent-records.ts';
+import { ClusterWatch } from '../../operator/kube/pods/cluster-watch.ts';
+import { call, startControlled } from '../sidecar/control/controlled.ts';
+import { policyOf } from '../sidecar/governed.ts';
+import { until } from '../sidecar/until.ts';
+import { SILENT } from '../silent-log.ts';
+import { ControlWorld } from './control-world.ts';
+import { FakeApi } from './kube/fake-api.ts';
 
 const NOW_MS = Date.parse('2026-01-10T12:30:00Z');
 
