@@ -59,7 +59,9 @@ export class ParkedCalls {
     group.question = question;
     group.calls.add(call);
     this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
-    if (known === undefined) void this.#consult(subject, group);
+    // Until a tool call has a verdict, its request keeps the approvals of its other calls, and nobody can withdraw them.
+    const isDue = known === undefined || (question.budget === undefined && !group.isConsulting);
+    if (isDue) void this.#consult(subject, group);
     return () => group.calls.delete(call);
   }
 

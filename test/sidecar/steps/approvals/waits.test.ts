@@ -233,3 +233,12 @@ it('calls that have not heard of their question hear at once when an equal call 
   await pass(0);
   expect(results.map(([result]) => result)).toEqual(['APPROVAL_PENDING', 'allowed', 'APPROVAL_PENDING']);
 });
+
+it('a call that joins an open question gets its verdict without waiting for the next poll', async () => {
+  const { send, pass, results } = startGate(PAYMENTS);
+  send(MCP_HOLD);
+  await pass(1);
+  send({ ...MCP_HOLD, maxHoldMs: 0, personWaitMs: 0 });
+  await pass(0);
+  expect(results).toEqual([['APPROVAL_PENDING', 1]]);
+});
