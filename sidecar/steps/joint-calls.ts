@@ -6,6 +6,7 @@ import type { Call } from '../../core/call/call.ts';
 import { STRENGTHS } from '../../core/call/cost.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import { chargeAtOf } from '../../core/chain/chain.ts';
+import { sumsOf } from '../../core/decide/argument-sum.ts';
 import type { Preview } from '../../core/decide/decision.ts';
 import { toViolation } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -28,7 +29,7 @@ type JointDemand = {
 };
 
 /** Units whose cost is known before the call. */
-const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
+const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency', 'ArgumentSum']);
 
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
@@ -102,7 +103,8 @@ function addDemands(
 ): void {
   const { whyAlsoPlain } = pending.request;
   for (const { id, rule } of buckets) {
-    const more = pending.request.cost[chargeAtOf(rule)] ?? 0;
+    const more =
+      sumsOf([rule], pending.request.call)?.[rule.id] ?? pending.request.cost[chargeAtOf(rule)] ?? 0;
     const { units = 0, call = pending } = demands.get(id) ?? {};
     demands.set(id, { rule, call, units: units + more, whyAlsoPlain: more > 0 ? whyAlsoPlain : undefined });
   }

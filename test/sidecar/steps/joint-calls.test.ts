@@ -1,0 +1,28 @@
+// The calls of one request under a limit on the sum of an argument.
+
+import { expect, it } from 'vitest';
+import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
+
+const SUM = {
+  name: 'paid',
+  unit: 'ArgumentSum',
+  argument: 'amount',
+  match: { tools: ['pay'] },
+  rates: [{ limit: 600, window: '3s' }],
+};
+
+it.each([
+  [[300, 300], 'allowed'],
+  [[500, 500], 'REQUEST_EXCEEDS_LIMIT'],
+])('a request is told to wait only if its sums can ever fit together: %j', (amounts, expected) => {
+  const { governor, submit } = startAdmitting(createFakeClock());
+  governor.apply(planOf({ limits: [SUM] }));
+  const results: string[] = [];
+  submit(
+    amounts.map((amount) => ({ ...requestOf({ ...arriving('pay'), args: { amount } }), ...REPEATABLE })),
+    (result) => results.push(result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason),
+  );
+  expect(results).toEqual([expected]);
+});
