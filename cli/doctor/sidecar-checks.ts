@@ -176,9 +176,7 @@ function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   // The sidecars may be connected to a replica that did not answer.
   if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
     return [];
-  const connected = new Set(
-    views.flatMap(({ sidecars }) => sidecars.map(({ namespace, name }) => `${namespace}/${name}`)),
-  );
+  const connected = new Set(views.flatMap(({ sidecars }) => sidecars.map(nameOf)));
   return governedPods(cluster).filter(
     ({ pod: { metadata } }) => !connected.has(`${metadata.namespace}/${metadata.name}`),
   );
