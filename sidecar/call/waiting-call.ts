@@ -75,7 +75,8 @@ export class WaitingCall {
     this.#sentAtMs = undefined;
     this.#ownerWaitMs += Math.max(0, tookMs - answer.heldMs);
     if (answer.kind === 'denied') return;
-    if (this.#grants.push(answer.grant) === 1) this.#grantedMs = nowMs;
+    if (this.#grants.length === 0) this.#grantedMs = nowMs;
+    this.#grants.push(answer.grant);
     this.#shadow ??= answer.shadow;
     this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
     const { maxHoldMs, terms } = this.#request;
