@@ -40,7 +40,7 @@ export const SITUATIONS = {
   },
   'throttled on': {
     class: 'THROTTLED',
-    cause: 'the only slot of a concurrency limit, taken for good',
+    cause: 'the only slot of a concurrency limit, taken permanently',
     arrange: async () => {
       const governed = await startGoverned({
         policies: policyOf(['{name: slots, per: [], unit: Concurrency, max: 1, onLimit: {action: Deny}}']),

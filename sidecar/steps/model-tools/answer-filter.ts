@@ -190,7 +190,7 @@ class RewrittenAnswer {
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
-  /** See `AnswerRewriter.goOn`. If the next answer has no event, the previous one ends the body. */
+  /** See `AnswerRewriter.next`. If the next answer has no event, the previous one ends the body. */
   next(): void {
     this.#awaitsAnswer = true;
   }

@@ -309,7 +309,7 @@ function runFaults(seed: number) {
 
 it.each(
   Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at),
-)('no fault lets more than max calls run, or loses a slot for good (seed %i)', (seed) => {
+)('no fault lets more than max calls run, or loses a slot permanently (seed %i)', (seed) => {
   const { world, max, deaths } = runFaults(seed);
   expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
   const before = world.calls.length;
