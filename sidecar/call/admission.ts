@@ -80,8 +80,7 @@ export class Admissions {
   /** Denies the requests that wait, because the process is shutting down. Later ones are not held. */
   drain(): void {
     this.isDraining = true;
-    for (const admission of [...this.held].toReversed())
-      admission.deny(({ toRepeatable }) => stopping(toRepeatable().connection.id));
+    for (const admission of [...this.held].toReversed()) admission.deny(toShutdownDenial);
   }
 }
 
@@ -175,7 +174,7 @@ export class Admission implements OpenAdmission {
     const found = this.#findObjection();
     if (found === undefined) return this.#allow(submission);
     const [run, objection] = found;
-    if (objection.kind === 'deny') return this.#deny(submission, objection.call, objection.denial);
+    if (objection.kind === 'deny') return this.#deny(submission, objection.call, this.#denialOf(objection));
     if (objection.kind === 'rewritten') return this.#readAgain(submission);
     if (objection.kind === 'wait') this.#hold(run, objection);
     else {
@@ -211,6 +210,12 @@ export class Admission implements OpenAdmission {
       if (run !== undefined && instead !== undefined) return [run, instead];
     }
     return undefined;
+  }
+
+  /** While the process drains, a call that might have been held is denied like the held ones: it may be sent again. */
+  #denialOf({ call: { request }, denial }: Extract<Objection, { kind: 'deny' }>): Denial {
+    const mightWait = denial.waitMs > 0 && denial.waitMs <= request.maxHoldMs;
+    return mightWait && this.#context.admissions.isDraining ? toShutdownDenial(request) : denial;
   }
 
   #hold(run: StepRun, wait: Extract<Objection, { kind: 'wait' }>): void {
@@ -316,6 +321,10 @@ export class Admission implements OpenAdmission {
     const heldMs = this.calls.reduce((sum, { waited }) => sum + waited.heldMs, 0);
     return Math.max(0, performance.now() - this.#startedMs - heldMs);
   }
+}
+
+function toShutdownDenial({ toRepeatable }: CallRequest): Denial {
+  return stopping(toRepeatable().connection.id);
 }
 
 function toPending(

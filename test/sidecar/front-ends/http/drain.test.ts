@@ -118,6 +118,23 @@ describe('a sidecar that stops', () => {
     expect(governed.sidecar.openCalls).toBe(0);
   });
 
+  it('treats a call whose body was still arriving like a held one, if it does not fit', async () => {
+    await start({ grace: 30_000 });
+    const streams = [await openStream(), await openStream()];
+    const slow = open();
+    const request = requestOf(CHAT, JSON.stringify(chatBody()));
+    await slow.send(request.slice(0, -1));
+    await untilOpen(governed, 3);
+
+    const closed = governed.sidecar.close();
+    await fetch(`http://127.0.0.1:${governed.sidecar.healthPort}/readyz`);
+    await slow.send(request.slice(-1));
+    const denied = await slow.answer();
+    for (const { call } of streams) await call.write(`${chunk(DONE)}0\r\n\r\n`);
+    await closed;
+    expect([denied.status, headerOf(denied, 'flyball-reason')]).toEqual([503, 'SHUTTING_DOWN']);
+  });
+
   it('ends what runs beyond its grace period, and settles it with what was seen', async () => {
     await start({ grace: 50 });
     const { client, call } = await openStream();
