@@ -1,6 +1,6 @@
 // Removes tools from the lists that a request offers.
 
-import { isMap, type JsonObject, listOf } from '../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
 /** Returns the tool itself, a restricted version of it, or undefined to remove it. */
@@ -33,8 +33,17 @@ export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): J
   return kept.length === 0 ? undefined : { ...group, [field]: kept };
 }
 
+/** The cache mark of a removed item moves to the last item before it that can have one: a deferred tool cannot. */
 function narrowAll(tools: readonly unknown[], narrow: Narrow): unknown[] {
-  return tools
-    .map((tool) => (isMap(tool) ? narrow(tool) : narrow({ name: tool }) && tool))
-    .filter((tool) => tool !== undefined);
+  const kept: unknown[] = [];
+  let markable = -1;
+  for (const tool of tools) {
+    const narrowed = isMap(tool) ? narrow(tool) : narrow({ name: tool }) && tool;
+    const [{ cache_control }, before] = [mapOf(tool), kept[markable]];
+    if (isMap(narrowed) && !narrowed.defer_loading) markable = kept.length;
+    if (narrowed !== undefined) kept.push(narrowed);
+    else if (cache_control && isMap(before) && !before.cache_control)
+      kept[markable] = { ...before, cache_control };
+  }
+  return kept;
 }

@@ -1,14 +1,19 @@
-// A request body that can be edited field by field. Unchanged fields and list items keep their bytes.
+// A request body that can be edited field by field. What is unchanged keeps its bytes, and with them the
+// order of its keys and the digits of its numbers.
 
-import { isMap, parseExactly } from '../json/json.ts';
+import { isMap, listOf, parseExactly } from '../json/json.ts';
 import { scanAgain } from '../json/json-outline.ts';
 import { JsonScan } from '../json/json-scan.ts';
 
 const OPEN_ARRAY = 0x5b;
+const OPEN_OBJECT = 0x7b;
+
+/** How far below a field an edit may lie. Whatever is deeper is kept or written as a whole. */
+const EDIT_DEPTH = 6;
 
 export class RequestDocument {
   readonly #body: Buffer;
-  readonly #fields = new Map<string, Buffer>();
+  readonly #fields: Map<string, Buffer>;
   readonly #values = new Map<string, unknown>();
   readonly #sources = new WeakMap<object, Buffer>();
   #isChanged = false;
@@ -16,12 +21,12 @@ export class RequestDocument {
   /** `body` is a JSON object that its endpoint has already parsed. */
   constructor(body: Buffer) {
     this.#body = body;
-    const scan = scanAgain(body);
-    scan.enterObject();
-    for (let start = scan.pos; scan.nextKey(); start = scan.pos) {
-      const name = parseExactly(body.toString('utf8', body.indexOf('"', start), scan.pos - 1));
-      this.#fields.set(String(name), takeValue(scan));
-    }
+    this.#fields = new Map(fieldsOf(scanAgain(body)));
+  }
+
+  /** Whether the body, as it arrived, has this text. */
+  includes(text: string): boolean {
+    return this.#body.includes(text);
   }
 
   /** Returns undefined if the field is absent. Do not mutate the result. */
@@ -33,48 +38,77 @@ export class RequestDocument {
 
   /** Undefined removes the field. The same value, or a list of the same items, changes nothing. */
   set(name: string, value: unknown): void {
-    if (isSame(this.get(name), value)) return;
+    const given = this.get(name);
+    if (isSame(given, value)) return;
+    const kept = new Set(listOf(value));
+    for (const item of [given].flat())
+      if (isMap(item) && !kept.has(item)) this.#keepSources(item, this.#sources.get(item), EDIT_DEPTH);
     this.#isChanged = true;
     this.#values.set(name, value);
     if (value === undefined) this.#fields.delete(name);
-    else this.#fields.set(name, this.#write(value));
+    else this.#fields.set(name, this.#write(value, EDIT_DEPTH));
   }
 
   /** Returns the original buffer if nothing was changed. */
   toBytes(): Buffer {
-    if (!this.#isChanged) return this.#body;
-    const fields = Array.from(this.#fields, ([name, value]) => [
-      Buffer.from(`${JSON.stringify(name)}:`),
-      value,
-    ]);
-    return enclose('{', fields, '}');
+    return this.#isChanged ? toObject([...this.#fields]) : this.#body;
   }
 
   #parse(bytes: Buffer): unknown {
-    if (bytes[0] !== OPEN_ARRAY) return parseExactly(bytes.toString());
-    const scan = new JsonScan(bytes);
-    const items: unknown[] = [];
-    scan.enterArray();
-    while (scan.nextItem()) {
-      const source = takeValue(scan);
+    const parse = (source: Buffer): unknown => {
       const parsed = parseExactly(source.toString());
       // Keep the bytes of an item that only a lenient server can parse.
       const item = parsed === undefined ? {} : parsed;
       if (isMap(item)) this.#sources.set(item, source);
-      items.push(item);
-    }
-    return items;
+      return item;
+    };
+    return bytes[0] === OPEN_ARRAY ? itemsOf(bytes).map(parse) : parse(bytes);
   }
 
-  #write(value: unknown): Buffer {
+  /** Finds the bytes of the objects in a value that is replaced, because its replacement may reuse them. */
+  #keepSources(value: unknown, bytes: Buffer | undefined, depth: number): void {
+    if (bytes === undefined || depth === 0) return;
     if (Array.isArray(value))
+      for (const [at, item] of itemsOf(bytes).entries()) this.#keepSources(value[at], item, depth - 1);
+    if (!isMap(value) || bytes[0] !== OPEN_OBJECT) return;
+    this.#sources.set(value, bytes);
+    for (const [name, field] of new Map(fieldsOf(new JsonScan(bytes))))
+      this.#keepSources(value[name], field, depth - 1);
+  }
+
+  #write(value: unknown, depth: number): Buffer {
+    const source = isMap(value) && this.#sources.get(value);
+    if (source) return source;
+    const write = (inner: unknown): Buffer => this.#write(inner, depth - 1);
+    if (depth > 0 && Array.isArray(value))
       return enclose(
         '[',
-        value.map((item) => [this.#write(item)]),
+        value.map((item) => [write(item)]),
         ']',
       );
-    return (isMap(value) && this.#sources.get(value)) || Buffer.from(JSON.stringify(value));
+    // A long number is an object without a prototype.
+    if (depth === 0 || !isMap(value) || Object.getPrototypeOf(value) === null)
+      return Buffer.from(JSON.stringify(value ?? null));
+    const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+    return toObject(fields.map(([name, field]) => [name, write(field)]));
   }
+}
+
+function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
+  const { bytes } = scan;
+  scan.enterObject();
+  for (let start = scan.pos; scan.nextKey(); start = scan.pos)
+    yield [
+      String(parseExactly(bytes.toString('utf8', bytes.indexOf('"', start), scan.pos - 1))),
+      takeValue(scan),
+    ];
+}
+
+function itemsOf(list: Buffer): Buffer[] {
+  const scan = new JsonScan(list);
+  const items: Buffer[] = [];
+  for (scan.enterArray(); scan.nextItem(); ) items.push(takeValue(scan));
+  return items;
 }
 
 function takeValue(scan: JsonScan): Buffer {
@@ -82,6 +116,11 @@ function takeValue(scan: JsonScan): Buffer {
   const start = scan.pos;
   scan.skip();
   return scan.bytes.subarray(start, scan.pos);
+}
+
+function toObject(fields: readonly [string, Buffer][]): Buffer {
+  const members = fields.map(([name, value]) => [Buffer.from(`${JSON.stringify(name)}:`), value]);
+  return enclose('{', members, '}');
 }
 
 /** The same value, or lists of the same items. */

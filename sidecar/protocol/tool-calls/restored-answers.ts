@@ -23,25 +23,42 @@ export function restoreAnswers(
 ): RestoredAnswer[] | undefined {
   const pieces = parts.flatMap((part) => toPieces(part, withheld, forms));
   if (pieces.every(({ call }) => call === undefined)) return undefined;
+  return toAnswers(pieces, forms).map((answer) => withCallsInOrder(answer, forms));
+}
+
+function toAnswers(pieces: readonly Piece[], { isCall }: PartForms): RestoredAnswer[] {
   const answers: RestoredAnswer[] = [];
   let partsLeft = 0;
   for (const { part, call } of pieces) {
+    // Bedrock's cache mark is a part of its own, which the agent has added to what precedes it.
+    if (part.cachePoint && answers.at(-1)?.parts.push(part)) continue;
     // If the model was asked again, the earlier answer had no call for the agent. So a call starts the next answer,
     // even if the client dropped parts.
-    const isOver = partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part));
-    if (isOver) answers.push({ parts: [], withheld: [] });
+    if (partsLeft === 0 || (Number.isFinite(partsLeft) && isCall(part))) {
+      answers.push({ parts: [], withheld: [] });
+      partsLeft = Number.POSITIVE_INFINITY;
+    }
     answers.at(-1)?.parts.push(part);
     if (call !== undefined) answers.at(-1)?.withheld.push(call);
-    partsLeft = call?.partsAfter ?? (isOver ? Number.POSITIVE_INFINITY : partsLeft - 1);
+    partsLeft = call?.partsAfter ?? partsLeft - 1;
   }
-  return answers.map((answer) => withCallsInOrder(answer, forms));
+  return answers;
 }
 
+/** No field of a split part is doubled: its cache mark stays at its end, and its last text keeps the other fields. */
 function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
-  const toPiece = (piece: string | WithheldCall): Piece =>
-    typeof piece === 'string' ? { part: { ...part, text: piece } } : { part: piece.part, call: piece };
   const pieces = splitAtNotices(textOf(part.text), (id) => withheld.ofNotice(id));
-  return pieces?.map(toPiece) ?? [{ part }, ...withheld.behind(signatureOf(part)).map(toPiece)];
+  if (pieces === undefined)
+    return [{ part }, ...withheld.behind(signatureOf(part)).map((call) => ({ part: call.part, call }))];
+  const { cache_control, ...fields } = part;
+  const lastText = pieces.findLastIndex((piece) => typeof piece === 'string');
+  return pieces.map((piece, at) => {
+    const mark = cache_control && at === pieces.length - 1 ? { cache_control } : {};
+    if (typeof piece === 'string')
+      return { part: { ...(at === lastText ? fields : { type: part.type }), text: piece, ...mark } };
+    const call = { ...piece, part: { ...piece.part, ...mark } };
+    return { part: call.part, call };
+  });
 }
 
 /** Restores the order of the calls. Some clients move all text, including notices, before the calls. */

@@ -34,7 +34,17 @@ export type ToolCall = {
   readonly args: JsonObject | undefined;
   /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
+  /** The events or parts in which it arrived, where its rewriter goes by them. */
+  readonly pieces?: readonly JsonObject[];
 };
+
+/**
+ * A piece that belongs to no open call, as a call without names. It is not decided: while a rule is enforced, it is
+ * removed without a notice.
+ */
+export function toStray(piece: JsonObject, index: number): ToolCall {
+  return { part: piece, names: [], args: undefined, index, pieces: [piece] };
+}
 
 /** The notice that replaces each withheld call; undefined if the call is removed without one. */
 export type Notices = ReadonlyMap<ToolCall, ToolNotice | undefined>;
@@ -112,7 +122,7 @@ export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 export interface ToolDialect {
   /** Part of the keys of stored records. */
   readonly name: string;
-  /** Matches every event that starts a tool call or reports a provider's call. See `toMarker`. */
+  /** Matches every event that has a piece of a tool call, or reports a provider's call. See `toMarker`. */
   readonly marker: RegExp;
   /** A text in requests that offer a provider tool although their cost is bounded. */
   readonly offerMarker?: string;

@@ -18,6 +18,8 @@ import { IncomingAnswer, type Passage } from './incoming-answer.ts';
 export type Withholding = { readonly notice: ToolNotice | undefined };
 
 export interface ToolJudge {
+  /** No rule on tools is enforced, as in Shadow. */
+  readonly isWatching: boolean;
   /** Calls `decided` once, synchronously or later, with the withholding of each call that is not allowed. */
   decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void;
 }
@@ -123,8 +125,12 @@ export class AnswerFilter {
     if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
     let isLater = false;
     this.#isHeld = true;
-    this.#judge.decide(calls, (withholdings) => {
-      this.#verdicts = withholdings;
+    const named = calls.filter(({ names }) => names.length > 0);
+    this.#judge.decide(named, (withholdings) => {
+      const ofStray = this.#judge.isWatching ? undefined : { notice: undefined };
+      this.#verdicts = calls.map((call) =>
+        named.includes(call) ? withholdings[named.indexOf(call)] : ofStray,
+      );
       this.#isHeld = false;
       if (isLater) this.#onDecided();
     });
@@ -168,12 +174,12 @@ class RewrittenAnswer {
 
   rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
     const framing = this.#framing;
-    const known = new Map(parsed);
+    let read = 0;
     const events: JsonObject[] = [];
     let others = '';
     let lastFrame: string | undefined;
     for (const frame of framing.split(text)) {
-      const event = known.get(frame) ?? parseEvent(framing.dataOf(frame));
+      const event = parsed[read]?.[0] === frame ? parsed[read++]?.[1] : parseEvent(framing.dataOf(frame));
       if (event !== undefined) {
         this.#frames.set(event, frame);
         events.push(event);

@@ -14,8 +14,6 @@ const KEEP_ALIVE_SECONDS = 5;
 export interface ResponseGuard extends ToolJudge {
   readonly dialect: ToolDialect;
   readonly maxBytes: number;
-  /** No rule on tools is enforced, as in Shadow. */
-  readonly isWatching: boolean;
   /** Headers that are added to the response. */
   readonly fields: Fields;
   /**

@@ -25,7 +25,7 @@ export const MAX_CALLS = 1_024;
 export type Passage = {
   text: string;
   readonly calls: ToolCall[];
-  /** The events in which the calls were found, with their frames. */
+  /** The events that the reader has seen, in order, with their frames. */
   readonly events: [frame: string, event: JsonObject][];
 };
 
@@ -146,7 +146,7 @@ export class IncomingAnswer {
     const calls = this.#count(this.#finder.read(event ?? {}));
     passage.text += frame;
     passage.calls.push(...calls);
-    if (event !== undefined && calls.length > 0) passage.events.push([frame, event]);
+    if (event !== undefined) passage.events.push([frame, event]);
     this.#open = this.#finder.isInCall ? passage : undefined;
     if (this.#open === undefined) passages.push(passage);
   }
