@@ -67,3 +67,10 @@ export function typeOf(event: Buffer): string {
   if (startsWith(event, 0, TEXT_DELTA_START)) return TEXT_DELTA;
   return LEADING_TYPE.exec(event.toString('latin1', 0, 96))?.[1] ?? EventFields.of(event)?.text('type') ?? '';
 }
+
+/** The id of the response that an event names; '' if it names none. */
+export function responseIdOf(event: EventFields | undefined): string {
+  return event === undefined
+    ? ''
+    : (EventFields.of(event.value('response'))?.text('id') ?? event.text('response_id'));
+}

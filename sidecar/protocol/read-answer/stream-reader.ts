@@ -65,6 +65,8 @@ function isBehindOpenChoice(bytes: Buffer, at: number): boolean {
 /** The event type that reports only the initial usage, and the type that ends the stream. */
 const FIRST_TYPE = 'message_start';
 const LAST_TYPE = 'message_stop';
+/** Some servers end a response with this type, and give no status. */
+const DONE_TYPE = 'response.done';
 
 /**
  * Reads the events of one stream. Without a filter, every byte passes unchanged. An event with text and no report is
@@ -164,7 +166,14 @@ export class StreamReader implements UsageReader {
   }
 
   private take(found: Pick<AnswerFields, 'words' | 'hasError' | keyof Searches>): void {
-    const { id, status, type, model, tier, finish } = found.words;
+    const {
+      id,
+      type,
+      model,
+      tier,
+      finish,
+      status = type === DONE_TYPE ? 'completed' : undefined,
+    } = found.words;
     const { served } = this;
     this.served = {
       id: id ?? served.id,

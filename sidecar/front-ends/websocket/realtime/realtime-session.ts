@@ -8,16 +8,17 @@ import { type JsonObject, mapOf, parseJson, textOf } from '../../../protocol/jso
 import type { HttpResponse } from '../../../protocol/protocol.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { NO_FIELDS } from '../../../transport/http1/fields.ts';
-import { EventFields, typeOf } from '../event-fields.ts';
+import { EventFields, responseIdOf, typeOf } from '../event-fields.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { Message } from '../server-frames.ts';
 import type { SocketCall } from '../socket-call.ts';
 import { RealtimeCall } from './realtime-call.ts';
-import { ToolGate } from './tool-gate.ts';
+import { MAY_HAVE_CALL, ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 
 /** With this many responses that the provider has not yet announced, the agent is not read. */
 const MAX_UNANNOUNCED = 64;
+const MAX_ENDED = 16;
 
 const CREATE: Message = { data: Buffer.from('{"type":"response.create"}'), isBinary: false };
 const AUDIO_DELTA = /^response\.(?:output_)?audio\.delta$/;
@@ -32,7 +33,8 @@ export class RealtimeSession implements Session {
   /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
   #servedModel: string | undefined;
   #transcriptionModel: string | undefined;
-  #previousId: string | undefined;
+  /** The ids of the latest responses that are done, newest first. */
+  #ended: readonly string[] = [];
   /** Sent, oldest first. */
   readonly #unannounced: OpenResponse[] = [];
   readonly #running = new Map<string, OpenResponse>();
@@ -61,7 +63,8 @@ export class RealtimeSession implements Session {
     const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
     if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
     else if (type === 'response.created') this.#announce(message);
-    else {
+    // The calls of a response that is done have been decided, and its usage counted.
+    else if (!MAY_HAVE_CALL.test(type) || !this.#hasEnded(responseIdOf(EventFields.of(data)))) {
       this.#tools.pass(type, message);
       if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
       else this.#read(type, mapOf(parseJson(data)), data);
@@ -78,11 +81,15 @@ export class RealtimeSession implements Session {
     if (this.#running.size === 0) closeIfForbidden(this.#socket, this.#toCall());
   }
 
+  #hasEnded(id: string): boolean {
+    return !this.#running.has(id) && this.#ended.includes(id);
+  }
+
   #toCall(): RealtimeCall {
     return new RealtimeCall(this.#socket, {
       model: this.#model,
       served: this.#servedModel,
-      previous: this.#previousId,
+      previous: this.#ended[0],
     });
   }
 
@@ -155,6 +162,7 @@ export class RealtimeSession implements Session {
 
   #readDelta(type: string, event: Buffer): void {
     const [, id = ''] = RESPONSE_ID.exec(event.toString('latin1', 0, 512)) ?? [];
+    if (this.#hasEnded(id)) return;
     const response = this.#running.get(id) ?? this.#running.values().next().value;
     if (AUDIO_DELTA.test(type)) response?.metered.reader.addAudio(event.length);
     else response?.metered.reader.addText(textOf(mapOf(parseJson(event)).delta));
@@ -173,7 +181,7 @@ export class RealtimeSession implements Session {
     const id = textOf(response.id);
     const open = this.#running.get(id);
     this.#running.delete(id);
-    this.#previousId = id || this.#previousId;
+    if (id !== '') this.#ended = [id, ...this.#ended.slice(0, MAX_ENDED - 1)];
     open?.metered.reader.finish(response, this.#servedModel);
     open?.call.receive(NO_BYTES, true);
   }

@@ -15,7 +15,7 @@ import { CLOSE } from '../socket-peer.ts';
 const MAX_ASKED_AGAIN = 3;
 
 /** The events in which a tool call may first appear. */
-const MAY_HAVE_CALL = /^response\.(?:output_item\.|function_call_arguments\.|done$)/;
+export const MAY_HAVE_CALL = /^response\.(?:output_item\.|function_call_arguments\.|done$)/;
 
 export class ToolGate {
   readonly #socket: ProxiedSocket;
@@ -27,6 +27,8 @@ export class ToolGate {
   readonly #calls = new Map<unknown, JsonObject>();
   /** The responses that have a call and are not done. */
   readonly #unfinished = new Set<unknown>();
+  /** The results of the calls that were last denied. The provider may add their items to the conversation late. */
+  #denied: ReadonlyMap<unknown, unknown> = new Map();
   #isCompleted = false;
   #askedAgain = 0;
   #decisions: ToolDecisions | undefined;
@@ -45,7 +47,8 @@ export class ToolGate {
     if (isGuarded && MAY_HAVE_CALL.test(type)) this.#read(type, mapOf(parseJson(message.data)));
     if (this.#calls.size === 0) {
       if (type === 'response.done') this.#askedAgain = 0;
-      socket.toAgent(message);
+      if (!type.startsWith('conversation.item.') || withoutCalls(message.data, this.#denied))
+        socket.toAgent(message);
       return;
     }
     this.#waiting.push(message);
@@ -101,11 +104,12 @@ export class ToolGate {
     const socket = this.#socket;
     const isNoneLeft = results.size === this.#calls.size;
     for (const message of this.#waiting.splice(0)) {
-      const data = results.size === 0 ? message.data : withoutCalls(message.data, results);
+      const data = withoutCalls(message.data, results);
       if (data !== undefined) socket.toAgent({ ...message, data });
     }
     this.#waitingBytes = 0;
     this.#calls.clear();
+    this.#denied = results;
     for (const item of results.values()) {
       const data = Buffer.from(JSON.stringify({ type: 'conversation.item.create', item }));
       socket.toUpstream({ data, isBinary: false });
@@ -119,6 +123,7 @@ export class ToolGate {
 
 /** Undefined if the event is about one of these items. */
 function withoutCalls(data: Buffer, denied: ReadonlyMap<unknown, unknown>): Buffer | undefined {
+  if (denied.size === 0) return data;
   const event = mapOf(parseJson(data));
   const about = event.item_id ?? mapOf(event.item).id;
   if ((event.item ?? event.call_id ?? event.item_id) !== undefined && denied.has(about)) return undefined;

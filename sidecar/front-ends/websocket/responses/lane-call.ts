@@ -10,19 +10,19 @@ import type { SocketCall } from '../socket-call.ts';
 import type { KeptConversation } from './conversations.ts';
 import { type CreateEvent, listItems } from './create-event.ts';
 import { readErrorEvent } from './error-events.ts';
+import { ERROR_TYPE, LAST_TYPE } from './lane-turns.ts';
 
 const ITEM_DONE = 'response.output_item.done';
-const LAST_TYPES: ReadonlySet<string> = new Set([
-  'response.completed',
-  'response.incomplete',
-  'response.failed',
-]);
+/** The last events of a response from which the agent can continue. */
+const CONTINUABLE = /^response\.(?:completed|incomplete|done)$/;
 
 /** An error within an answer may be followed by `response.failed`, which has the usage. It is awaited for this long. */
 const AFTER_ERROR_MS = 500;
 
 /** The lane of a call. */
 type CallLane = {
+  /** Called before each request to the upstream. */
+  sending(): void;
   /** Sends an event to the agent. */
   deliver(event: Buffer): void;
   deny(denial: HttpResponse): void;
@@ -73,11 +73,11 @@ export class LaneCall {
 
   /** Takes an event of the running call from the upstream. */
   receive(type: string, event: Buffer): void {
-    if (type === 'error') {
+    if (ERROR_TYPE.test(type)) {
       this.#receiveError(event);
       return;
     }
-    const isLast = LAST_TYPES.has(type);
+    const isLast = LAST_TYPE.test(type);
     if (isLast || type === ITEM_DONE) this.#receivedSum = crc32(event, this.#receivedSum);
     if (isLast) clearTimeout(this.#afterError);
     this.#call.receive(toFrames([event]), isLast);
@@ -103,6 +103,7 @@ export class LaneCall {
     const { message, model } = this.#event.toSent(body, this.#sends > 0);
     this.#sends += 1;
     this.#model = model;
+    this.#lane.sending();
     this.#socket.toUpstream({ data: message, isBinary: false });
   }
 
@@ -110,14 +111,16 @@ export class LaneCall {
     this.#lane.deliver(event);
     const type = typeOf(event);
     if (type === TEXT_DELTA) return;
-    if (type === ITEM_DONE || LAST_TYPES.has(type)) this.#deliveredSum = crc32(event, this.#deliveredSum);
+    if (type === ITEM_DONE || LAST_TYPE.test(type)) this.#deliveredSum = crc32(event, this.#deliveredSum);
     if (type === ITEM_DONE) this.#keep(EventFields.of(event)?.value('item') ?? NO_BYTES);
-    else if (type === 'response.completed' || type === 'response.incomplete') this.#readLast(event);
+    else if (CONTINUABLE.test(type)) this.#readLast(event);
   }
 
   #readLast(event: Buffer): void {
     const response = EventFields.of(EventFields.of(event)?.value('response') ?? NO_BYTES);
-    this.#id = response?.text('id') ?? '';
+    this.#id = /^(?:failed|cancelled)$/.test(response?.text('status') ?? '')
+      ? ''
+      : (response?.text('id') ?? '');
     // Some servers send items only here.
     if (response !== undefined && this.#outputBytes === 0)
       this.#keep(listItems(response.value('output')) ?? NO_BYTES);

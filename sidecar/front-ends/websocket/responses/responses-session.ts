@@ -15,6 +15,7 @@ import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
 import { LaneCall } from './lane-call.ts';
+import { ERROR_TYPE, LaneTurns } from './lane-turns.ts';
 
 const MAX_LANES = 64;
 
@@ -30,7 +31,12 @@ const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.i
  */
 const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
-type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
+type Lane = {
+  readonly name: string;
+  readonly waiting: EventFields[];
+  readonly turns: LaneTurns;
+  call: LaneCall | undefined;
+};
 
 /** The answer to a warm-up that is not sent. Codex shows nothing, and sends its real call on a new socket. */
 const WARM_UP_SKIPPED = JSON.stringify({
@@ -81,19 +87,28 @@ export class ResponsesSession implements Session {
   fromUpstream(message: Message): void {
     const { data } = message;
     const type = typeOf(data);
-    const call = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '')?.call;
-    if (type !== TEXT_DELTA || call !== this.#text?.call) this.#passText();
-    if (type === TEXT_DELTA && call?.isRunning) this.#collectText(call, data);
-    else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
-    else if (call?.isRunning) call.receive(type, data);
-    else if (type === 'error') this.#socket.toAgent(message);
-    // Nothing has decided this output, or the tool calls in it.
-    else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
+    const lane = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '');
+    const call = lane?.call;
+    // The agent would take a late event for one of its next turn.
+    const isOfAnswer = type === TEXT_DELTA || OF_ANSWER.test(type);
+    if (!isOfAnswer || !lane?.turns.isLate(type, data, call?.isRunning === true))
+      this.#pass(type, message, call);
   }
 
   closed(): void {
     this.#passText();
     for (const lane of this.#lanes.values()) this.#conversations.forget(lane);
+  }
+
+  #pass(type: string, message: Message, call: LaneCall | undefined): void {
+    const { data } = message;
+    if (type !== TEXT_DELTA || call !== this.#text?.call) this.#passText();
+    if (type === TEXT_DELTA && call?.isRunning) this.#collectText(call, data);
+    else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
+    else if (call?.isRunning) call.receive(type, data);
+    else if (ERROR_TYPE.test(type)) this.#socket.toAgent(message);
+    // Nothing has decided this output, or the tool calls in it.
+    else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
   }
 
   #collectText(call: LaneCall, event: Buffer): void {
@@ -114,7 +129,7 @@ export class ResponsesSession implements Session {
       return;
     }
     const name = event.text('stream_id');
-    const lane = this.#lanes.get(name) ?? { name, waiting: [], call: undefined };
+    const lane = this.#lanes.get(name) ?? { name, waiting: [], turns: new LaneTurns(), call: undefined };
     if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
       this.#refuse(
         name,
@@ -142,6 +157,7 @@ export class ResponsesSession implements Session {
     else socket.agent.release(this);
     if (event === undefined) return;
     lane.call = new LaneCall(socket, this.#toCreateEvent(event), {
+      sending: () => lane.turns.begin(),
       deliver: (delivered) => socket.toAgent({ data: withLane(delivered, lane.name), isBinary: false }),
       deny: (denial) => this.#deny(lane.name, denial),
       ended: (conversation) => {

@@ -47,6 +47,21 @@ describe('the stream openai-response.sse', () => {
 
 describe('a stream of a response', () => {
   it.each([
+    [[]],
+    [['completed']],
+  ])('is over at a response.done after %j, and counts its usage once', (before) => {
+    const text = [
+      eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
+      ...before.map((status) => eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE })),
+      eventOf('response.done', { id: 'resp_1', usage: USAGE }),
+    ].join('');
+    expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
+      usage: COUNTS,
+      job: { isOver: true },
+    });
+  });
+
+  it.each([
     'completed',
     'incomplete',
     'failed',
