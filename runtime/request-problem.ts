@@ -1,7 +1,5 @@
 // Checks the headers of a request before routing, so that only programs on this machine can call.
 
-const MAX_HEADERS = 200;
-
 /** One sentence that explains why the request is rejected, or undefined. `rawHeaders` alternates names and values. */
 export function requestProblem(rawHeaders: readonly string[]): string | undefined {
   const hosts = valuesOf('host', rawHeaders);
@@ -11,7 +9,6 @@ export function requestProblem(rawHeaders: readonly string[]): string | undefine
   if (valuesOf('sec-fetch-site', rawHeaders).includes('cross-site'))
     return 'Pages of other sites may not make calls: a browser sent this request for one.';
   if (hosts.length > 1) return 'The Host header must be sent once.';
-  if (rawHeaders.length > 2 * MAX_HEADERS) return `There are more than ${MAX_HEADERS} headers.`;
   return undefined;
 }
 

@@ -3,6 +3,7 @@
 import { createHmac } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import { MAX_HEAD_BYTES } from './head-size.ts';
 
 /** The result of one attempt. If no response came, `status` is 0 and `error` has the cause. */
 export type WebhookResult = {
@@ -55,7 +56,7 @@ export async function postWebhook(
     // Not `fetch`: it goes on connecting after its signal, and keeps the process alive for that.
     const request = to.protocol === 'https:' ? httpsRequest : httpRequest;
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(to, options, resolve)
+      request(to, { ...options, maxHeaderSize: MAX_HEAD_BYTES }, resolve)
         .on('error', reject)
         .on('close', () => reject(new Error('the connection ended without a response')))
         .end(body);

@@ -30,14 +30,24 @@ export function createProxyDispatcher(
   };
   // Given `ca`, each new connection would parse all certificates.
   const tls = ca === undefined ? {} : { secureContext: secureContextOf(...ca) };
-  const settings = { maxHeaderSize: maxHeadBytes, pipelining: 1, connect: { timeout: connectMs, ...tls } };
+  const settings = { pipelining: 1, connect: { timeout: connectMs, ...tls } };
   // With these options undici would speak TLS to a SOCKS proxy too.
   const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((url) => /^https:/i.test(url)) && {
     proxyTls: tls,
   };
-  const loading = import('undici').then(
-    ({ EnvHttpProxyAgent }) => new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls, ...atProxy }),
-  );
+  const loading = import('undici').then(({ EnvHttpProxyAgent, Pool }) => {
+    // The agent does not hand its own options to the connections to a proxy.
+    const factory = (at: string | URL, options: object) =>
+      new Pool(at, { ...options, maxHeaderSize: maxHeadBytes });
+    return new EnvHttpProxyAgent({
+      ...settings,
+      ...proxy,
+      requestTls: tls,
+      ...atProxy,
+      factory,
+      clientFactory: factory,
+    });
+  });
   // A failure is reported to each call.
   const loaded = loading.catch(() => undefined);
   return {

@@ -1,6 +1,7 @@
 // Turns the errors of sockets, TLS, the connection pool and undici into a denial that explains the cause and the fix.
 
 import type { Denial, Reason } from '../../core/denial/denial.ts';
+import { MAX_HEAD_BYTES } from '../../runtime/head-size.ts';
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 
@@ -13,6 +14,15 @@ const NO_TLS = 'The upstream speaks no TLS that we know: its address may have to
 const PROXY = 'The proxy did not connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
 const PROXY_LOGIN =
   'The proxy on the way to the upstream wants a user name and a password (407): write them into HTTPS_PROXY or HTTP_PROXY, as http://USER:PASSWORD@HOST:PORT.';
+
+const TOO_LARGE = `The headers of the upstream's answer are larger than ${MAX_HEAD_BYTES} bytes`;
+
+/** By code, what is wrong with an answer. undici has no option for the size of heads behind a SOCKS proxy. */
+const BROKEN: Readonly<Record<string, string>> = {
+  MALFORMED_RESPONSE: 'The upstream answered with something that is no HTTP/1.1.',
+  HEAD_TOO_LARGE: `${TOO_LARGE}.`,
+  UND_ERR_HEADERS_OVERFLOW: `${TOO_LARGE}, or 16384 behind a SOCKS proxy.`,
+};
 
 /** By code, the errors that guarantee that nothing was sent. */
 const UNREACHABLE: Readonly<Record<string, string>> = {
@@ -74,11 +84,6 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
     return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
   if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
-  const isNoHttp = code === 'MALFORMED_RESPONSE' || code.startsWith('HPE_');
-  return {
-    reason: 'UPSTREAM_BROKEN',
-    detail: isNoHttp
-      ? 'The upstream answered with something that is no HTTP/1.1.'
-      : 'The upstream broke off before it answered.',
-  };
+  const broken = BROKEN[code.startsWith('HPE_') ? 'MALFORMED_RESPONSE' : code];
+  return { reason: 'UPSTREAM_BROKEN', detail: broken ?? 'The upstream broke off before it answered.' };
 }

@@ -1,6 +1,7 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
+import { MAX_HEAD_BYTES } from '../../runtime/head-size.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import { ConnectionPool } from '../transport/http1/connection-pool.ts';
 import type {
@@ -71,9 +72,6 @@ export type UpstreamOptions = {
   /** The dispatcher of another upstream at the same origin, so that one server has one pool. */
   readonly dispatcher?: Dispatcher | undefined;
 };
-
-/** The largest response head that is accepted, in bytes. */
-const MAX_HEAD_BYTES = 32 * 1_024;
 
 /** After a DNS change, new calls may go to the old address for this long. */
 const MAX_CONNECTION_AGE_MS = 60_000;

@@ -5,6 +5,7 @@
 
 import { providerOf } from '../../../common/agent-env/base-urls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { isLoopback } from '../../../runtime/loopback.ts';
 import { malformed } from '../../call/denials.ts';
@@ -13,7 +14,7 @@ import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
 import { sendResponse, toWholeResponse } from '../../protocol/response/send-response.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
-import type { Messages, RequestHandler } from '../../transport/http1/request-handler.ts';
+import { FAULTS, type Messages, type RequestHandler } from '../../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
 import { toUpstreamOptions } from '../../upstream/upstream-table.ts';
@@ -37,8 +38,8 @@ type JoinedSidecarAddress = {
 
 type JoinedContext = Pick<CaptureContext, 'clock' | 'log'> & { readonly settings: SidecarSettings };
 
-/** The joined sidecar has stricter ones. */
-const BOUNDS = { maxHeadBytes: 64 * 1_024, headMs: 60_000, requestMs: 3_600_000, idleMs: 65_000 };
+/** The joined sidecar has shorter timeouts. */
+const BOUNDS = { maxHeadBytes: MAX_HEAD_BYTES, headMs: 60_000, requestMs: 3_600_000, idleMs: 65_000 };
 
 const MAX_NAMED_HOSTS = 100;
 
@@ -97,8 +98,7 @@ class JoinedCalls implements CapturedCalls {
   toHandler(requests: Pick<CapturedRequests, 'serve'> | undefined): RequestHandler {
     return {
       onRequest: (messages) => requests?.serve(messages, this),
-      onFault: (_, request) =>
-        toWholeResponse(this.#render(malformed('The request cannot be read.'), request)),
+      onFault: (fault, request) => toWholeResponse(this.#render(malformed(FAULTS[fault]), request)),
       onHttp2: async (socket, handover) =>
         new (await import('../../transport/http2/http2-connection.ts')).Http2Connection(socket, handover),
     };

@@ -2,6 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { unescape as decode } from 'node:querystring';
+import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
 import { TransferError } from '../../transport/http1/transfer-error.ts';
 import { isInNetworks, toProxyUrl, type UpstreamProxy } from '../../upstream/proxy-dispatcher.ts';
 import { trustedBy, type UpstreamOptions } from '../../upstream/upstream.ts';
@@ -87,7 +88,10 @@ async function dialThrough(
   if (hop.protocol.startsWith('socks')) throw new UnsentError(NO_SOCKS);
   const { Client } = await import('undici');
   const ca = hop.protocol === 'https:' ? trustedBy(options) : undefined;
-  const client = new Client(hop.origin, { connect: { signal, ...(ca && { ca }) } });
+  const client = new Client(hop.origin, {
+    maxHeaderSize: MAX_HEAD_BYTES,
+    connect: { signal, ...(ca && { ca }) },
+  });
   const path = `${url.hostname}:${port}`;
   const login = Buffer.from(decode(`${hop.username}:${hop.password}`)).toString('base64');
   const headers = { host: path, ...(hop.username !== '' && { 'proxy-authorization': `Basic ${login}` }) };

@@ -21,6 +21,7 @@ import { InterruptibleResponse } from '../../protocol/response/interruptible-res
 import { sendResponse } from '../../protocol/response/send-response.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import { sizeOf } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -192,11 +193,12 @@ export class Exchange implements OpenCall {
     if (this.#admission.isHeld) this.#countBody((body?.length ?? messages.body.waitingBytes) + keptBytes);
   }
 
-  /** Counts the body of a held request in `HeldBodies` until the request is sent, denied or abandoned. */
+  /** Counts the head and the body of a held request in `HeldBodies` until the request is sent, denied or abandoned. */
   #countBody(bytes: number): void {
     const [first] = this.#admission.calls;
     if (first === undefined) return;
-    this.#uncountBody ??= this.#context.heldBodies.add(subjectOf(first.request.call), bytes, () => {
+    const total = bytes + sizeOf(this.#request.messages.request.fields, 32);
+    this.#uncountBody ??= this.#context.heldBodies.add(subjectOf(first.request.call), total, () => {
       this.#uncountBody = undefined;
       this.#admission.deny(() => tooMuchHeld(this.#request.messages.connection.id));
     });

@@ -2,6 +2,7 @@
 // and drains them. request-router.ts finds out what each request is for.
 
 import { denyStopped } from '../../../core/stops/stop.ts';
+import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
 import { Admissions } from '../../call/admission.ts';
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';
@@ -17,7 +18,7 @@ import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
-import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
+import { RequestRouter, type RouterOptions } from './request-router.ts';
 import { RESERVATION_SERVICE } from './reservation-routes.ts';
 import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
 
@@ -80,7 +81,7 @@ export class HttpProxy {
       track: (request) => this.#track(request),
     });
     this.#server = new HttpServer(this.#router, {
-      maxHeadBytes: MAX_HEADER_BYTES,
+      maxHeadBytes: MAX_HEAD_BYTES,
       headMs: options.headersTimeoutMs,
       requestMs: options.requestTimeoutMs,
       idleMs: KEEP_ALIVE_MS,

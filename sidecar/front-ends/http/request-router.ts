@@ -19,13 +19,14 @@ import { TASKS_PATH } from '../../tasks/http/task-answers.ts';
 import { TaskRouter, type TaskRouterOptions } from '../../tasks/task-router.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
 import type { RequestHead } from '../../transport/http1/head.ts';
-import type {
-  Handover,
-  Messages,
-  RequestFault,
-  RequestHandler,
-  TakenConnection,
-  WholeResponse,
+import {
+  FAULTS,
+  type Handover,
+  type Messages,
+  type RequestFault,
+  type RequestHandler,
+  type TakenConnection,
+  type WholeResponse,
 } from '../../transport/http1/request-handler.ts';
 import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
 import { withDetour } from '../../upstream/detour.ts';
@@ -63,8 +64,6 @@ type RoutedPort = {
   /** Starts the request, and keeps it until it has ended. */
   track(request: TrackedRequest): void;
 };
-
-export const MAX_HEADER_BYTES = 16 * 1_024;
 
 export class RequestRouter implements RequestHandler {
   readonly #options: RouterOptions;
@@ -289,9 +288,3 @@ function describeMissing(name: string): string {
   const otherFix = variable === undefined ? '' : `, or with ${variable} set`;
   return `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL${otherFix}.`;
 }
-
-const FAULTS: Readonly<Record<RequestFault, string>> = {
-  malformed: 'The request is not well-formed HTTP/1.1.',
-  'too-large': `The headers are larger than ${MAX_HEADER_BYTES} bytes.`,
-  'too-slow': 'The request did not arrive in time.',
-};

@@ -7,10 +7,14 @@
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
+import { malformed } from '../../call/denials.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';
 import { toWholeResponse } from '../../protocol/response/send-response.ts';
 import { type Fields, toFieldLines, withoutFields } from '../../transport/http1/fields.ts';
+import { toHeadLines } from '../../transport/http1/outgoing-response.ts';
+import { FAULTS } from '../../transport/http1/request-handler.ts';
 import { toRelayDenial } from '../http/denial-format.ts';
 
 /** Carries the member's token from the relay to the gate. */
@@ -31,7 +35,11 @@ export type Hop = {
   readonly isSocket: boolean;
 };
 
+/** With room for the member's token and the headers that Flyball adds. The sidecar applies the exact size. */
+const MAX_HOP_HEAD_BYTES = MAX_HEAD_BYTES + 16 * 1_024;
+
 export const SERVER_OPTIONS = {
+  maxHeaderSize: MAX_HOP_HEAD_BYTES,
   // The sidecar has the timeouts for bodies. The idle timeout is its own, for the same reason.
   requestTimeout: 0,
   headersTimeout: 20_000,
@@ -47,6 +55,10 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 
 /** Passes the requests and the WebSocket handshakes of a server to `serve`. */
 export function serveHops(server: Server, serve: (hop: Hop) => void): void {
+  server.maxHeadersCount = 0;
+  const latest = new WeakMap<Duplex, ServerResponse>();
+  server.on('request', ({ socket }, response) => latest.set(socket, response));
+  server.on('clientError', (error, socket) => refuse(error, socket, latest.get(socket)));
   server.on('request', (request, response) => serve({ request, response, isSocket: false }));
   server.on('upgrade', (request, _stream, early) => {
     const { socket } = request;
@@ -60,17 +72,31 @@ export function serveHops(server: Server, serve: (hop: Hop) => void): void {
   });
 }
 
+/** Answers a request that cannot be read, unless a response is under way. Node's own answer names no cause. */
+function refuse({ code }: NodeJS.ErrnoException, socket: Duplex, latest: ServerResponse | undefined): void {
+  const other = code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'too-slow' : 'malformed';
+  const denial = malformed(FAULTS[code === 'HPE_HEADER_OVERFLOW' ? 'too-large' : other]);
+  const { status, fields, body } = toWholeResponse(toRelayDenial(SERVICES, '', '', denial));
+  if (latest?.headersSent && !latest.writableFinished) socket.destroy();
+  else if (socket.writable)
+    socket.end(`${toHeadLines(status, fields)}connection: close\r\n\r\n${body}`, () => socket.destroy());
+}
+
 /** The request's headers for the next hop, without those of these lower-case names. */
 export function nextFields({ request, isSocket }: Hop, without: readonly string[]): string[] {
   const named = (request.headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
   // A body that lost its framing would be read as a further request.
   const ofHop = named.filter((name) => name !== 'content-length' && name !== 'transfer-encoding');
-  const fields = withoutFields(request.rawHeaders, [...HOP_HEADERS, ...ofHop, ...without]);
+  const dropped = new Set([...HOP_HEADERS, ...ofHop, ...without]);
+  const fields = request.rawHeaders.filter(
+    (_, at, all) => !dropped.has(all[at - (at % 2)]?.toLowerCase() ?? ''),
+  );
   return isSocket ? [...fields, 'connection', 'Upgrade', 'upgrade', 'websocket'] : fields;
 }
 
-/** Ends `sent` when the client has left, or has been answered before its body was sent. */
+/** Ends `sent` when the client has left, or has been answered before its body was sent. Lets it read a large head. */
 export function abortWithClient({ request, response }: Hop, sent: ClientRequest): void {
+  Object.assign(sent, { maxHeaderSize: MAX_HOP_HEAD_BYTES, maxHeadersCount: 0 });
   const abort = (): void => {
     if (!response.writableFinished || !sent.writableEnded) sent.destroy();
     request.unpipe().resume();

@@ -79,6 +79,11 @@ export function withoutFields(fields: Fields, names: readonly string[]): string[
   return kept;
 }
 
+/** The bytes of the fields as lines. With an `overhead` for each name and value, the memory that they take. */
+export function sizeOf(fields: Fields, overhead = 2): number {
+  return fields.reduce((bytes, text) => bytes + text.length + overhead, 0);
+}
+
 /** Serializes the fields. Invalid characters in a value become spaces, so a value cannot inject a line. */
 export function toFieldLines(fields: Fields): string {
   let lines = '';

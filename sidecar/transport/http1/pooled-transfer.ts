@@ -140,7 +140,8 @@ export class PooledTransfer implements Transfer, ConnectionUser {
   #readHead(bytes: Buffer): Buffer {
     const read = this.#heads.read(bytes);
     if (read.kind === 'incomplete') return NO_BYTES;
-    if (read.kind !== 'complete') throw new TransferError('MALFORMED_RESPONSE');
+    if (read.kind !== 'complete')
+      throw new TransferError(read.kind === 'too-large' ? 'HEAD_TOO_LARGE' : 'MALFORMED_RESPONSE');
     const head = parseResponseHead(read.text, this.#request.method);
     if (
       head?.status === 101 &&

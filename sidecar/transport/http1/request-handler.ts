@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
@@ -32,6 +33,13 @@ export type Messages = {
 
 /** Why a request cannot be read. `too-large` refers to its head. */
 export type RequestFault = 'malformed' | 'too-large' | 'too-slow';
+
+/** What the client is told. */
+export const FAULTS: Readonly<Record<RequestFault, string>> = {
+  malformed: 'The request is not well-formed HTTP/1.1.',
+  'too-large': `The headers are larger than ${MAX_HEAD_BYTES} bytes: send fewer or shorter ones.`,
+  'too-slow': 'The request did not arrive in time.',
+};
 
 /** A complete response in memory. `fields` includes its content-length. */
 export type WholeResponse = { readonly status: number; readonly fields: Fields; readonly body: Buffer };

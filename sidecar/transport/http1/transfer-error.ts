@@ -1,6 +1,11 @@
 // The error of a transfer that fails without a socket error.
 
-type TransferErrorCode = 'CONNECT_TIMEOUT' | 'RESPONSE_TIMEOUT' | 'MALFORMED_RESPONSE' | 'CONNECTION_CLOSED';
+type TransferErrorCode =
+  | 'CONNECT_TIMEOUT'
+  | 'RESPONSE_TIMEOUT'
+  | 'MALFORMED_RESPONSE'
+  | 'HEAD_TOO_LARGE'
+  | 'CONNECTION_CLOSED';
 
 /** Has a `code`, as the errors of sockets do. */
 export class TransferError extends Error {

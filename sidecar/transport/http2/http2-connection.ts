@@ -5,7 +5,7 @@ import { performServerHandshake, type ServerHttp2Session, type ServerHttp2Stream
 import type { Socket } from 'node:net';
 import { METHODS } from '../../../runtime/node-http.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
-import { fieldValue } from '../http1/fields.ts';
+import { fieldValue, sizeOf } from '../http1/fields.ts';
 import { declaredFraming, type RequestHead } from '../http1/head.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Handover, RequestFault, TakenConnection } from '../http1/request-handler.ts';
@@ -29,12 +29,14 @@ export class Http2Connection implements TakenConnection {
     const { maxHeadBytes, idleMs } = handover.bounds;
     const settings = {
       maxConcurrentStreams: MAX_STREAMS,
-      maxHeaderListSize: maxHeadBytes,
+      // Node resets a stream beyond this, without a message. HTTP/2 counts 32 more bytes for each field.
+      maxHeaderListSize: 8 * maxHeadBytes,
       initialWindowSize: WINDOW_BYTES,
     };
     this.#handover = handover;
     socket.unshift(handover.bytes);
-    this.#session = performServerHandshake(socket, { settings });
+    const heads = { maxHeaderListPairs: maxHeadBytes / 4, maxSendHeaderBlockLength: 8 * maxHeadBytes };
+    this.#session = performServerHandshake(socket, { settings, ...heads });
     this.#idleTimer = setTimeout(() => this.isIdle && socket.destroy(), idleMs).unref();
     socket.once('close', () => clearTimeout(this.#idleTimer));
     this.#session.on('error', ignore).on('stream', (stream, _headers, _flags, raw?: string[]) => {
@@ -73,8 +75,8 @@ export class Http2Connection implements TakenConnection {
       this.#openStreams -= 1;
       this.#idleTimer.refresh();
     });
-    if (request === undefined) {
-      fail('malformed');
+    if (request === undefined || sizeOf(raw) > bounds.maxHeadBytes) {
+      fail(request === undefined ? 'malformed' : 'too-large');
       return;
     }
     const body = new IncomingBody(request, {

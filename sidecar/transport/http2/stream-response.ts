@@ -107,7 +107,9 @@ function toHeaders(fields: Fields): OutgoingHttpHeaders {
   const values = new Map<string, string[]>();
   for (let at = 0; at + 1 < fields.length; at += 2) {
     const name = fields[at]?.toLowerCase() ?? '';
-    if (!OF_CONNECTION.test(name)) values.set(name, [...(values.get(name) ?? []), fields[at + 1] ?? '']);
+    const all = values.get(name) ?? [];
+    all.push(fields[at + 1] ?? '');
+    if (!OF_CONNECTION.test(name)) values.set(name, all);
   }
   return Object.fromEntries(
     Array.from(values, ([name, all]) => [name, name === 'set-cookie' ? all : all.join(', ')]),

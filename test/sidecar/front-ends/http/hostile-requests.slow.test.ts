@@ -117,8 +117,8 @@ describe('what is no HTTP/1.1', () => {
       'a chunk extension without end',
       rawRequest(CHAT, ['Transfer-Encoding: chunked'], `1;${'x'.repeat(20_000)}`),
     ],
-    ['headers of 20 KB', rawRequest('GET /openai/v1/models', [`X: ${'x'.repeat(20_000)}`])],
-    ['a path of 20 KB', rawRequest(`GET /${'x'.repeat(20_000)}`)],
+    ['headers of 70 KB', rawRequest('GET /openai/v1/models', [`X: ${'x'.repeat(70_000)}`])],
+    ['a path of 70 KB', rawRequest(`GET /${'x'.repeat(70_000)}`)],
   ])('is answered as such, and its connection ends: %s', async (_name, bytes) => {
     const client = open();
     await client.send(bytes);
@@ -156,13 +156,6 @@ describe('a request that cannot be governed', () => {
 
   it.each([
     ['of HTTP/2.0', 'GET /openai/v1/models HTTP/2.0\r\nHost: localhost\r\n\r\n'],
-    [
-      'with 5,000 headers',
-      rawRequest(
-        'GET /openai/v1/models',
-        Array.from({ length: 5_000 }, () => 'a:'),
-      ),
-    ],
     ['without Host', 'GET /openai/v1/models HTTP/1.1\r\n\r\n'],
     ['of HTTP/1.0 without Host', 'GET /openai/v1/models HTTP/1.0\r\n\r\n'],
     ...[
@@ -194,13 +187,6 @@ describe('a request that cannot be governed', () => {
     ['in asterisk form', rawRequest('OPTIONS *')],
     ['with a path in another alphabet', LATIN],
     ['with a path of 9 KB', rawRequest(`GET /openai/v1/${'x'.repeat(9_000)}`)],
-    [
-      'with 201 headers',
-      rawRequest(
-        'GET /openai/v1/models',
-        Array.from({ length: 200 }, (_, i) => `x-${i}: 1`),
-      ),
-    ],
     ['with another expectation', rawRequest(CHAT, ['Expect: 200-ok', 'Content-Length: 2'])],
   ])('is rejected: %s', async (_name, bytes) => {
     expect(signalOf(await answerTo(bytes))).toEqual(MALFORMED);

@@ -60,7 +60,7 @@ describe('on a socket for responses', () => {
     { type: 'response.output_item.done', output_index: 0, item: CALL },
     { ...ERROR, sequence_number: 8 },
   ];
-  const [first, second] = [
+  const [first, second]: [Event[], Event[]] = [
     [created('a'), completed('a')],
     [created('b'), completed('b')],
   ];
