@@ -14,8 +14,8 @@ export type Answer = { readonly text: string; readonly toolNames: readonly strin
 export type Api = {
   /** Asks for `TEXT_TOKENS` tokens of text. */
   write(root: string, mode: Mode): Promise<unknown>;
-  /** Asks for something that the model does with `TOOL`. */
-  useTool(root: string, mode: Mode): Promise<Answer>;
+  /** Asks for something that the model does with `TOOL`; with `logprobs`, if the API has them. */
+  useTool(root: string, mode: Mode, logprobs?: true): Promise<Answer>;
 };
 
 export const TOOL = 'wipe';
@@ -41,7 +41,7 @@ export function openaiAt(root: string): OpenAI {
 
 const chat: Api = {
   write: (root, mode) => sendChat(root, mode, { messages: STORY, max_tokens: TEXT_TOKENS }),
-  useTool: (root, mode) => {
+  useTool: (root, mode, logprobs) => {
     const history = EXAMPLES.flatMap(({ id, result }): OpenAI.ChatCompletionMessageParam[] => [
       ORDER,
       {
@@ -52,7 +52,7 @@ const chat: Api = {
       REPLY,
     ]);
     const tools = [{ type: 'function', function: FUNCTION } as const];
-    return sendChat(root, mode, { messages: [...history, ORDER], tools, max_tokens: TOOL_TOKENS });
+    return sendChat(root, mode, { messages: [...history, ORDER], tools, logprobs, max_tokens: TOOL_TOKENS });
   },
 };
 
@@ -86,7 +86,7 @@ const messages: Api = {
 
 const ollamaChat: Api = {
   write: (root, mode) => sendOllamaChat(root, mode, { messages: STORY, options: optionsOf(TEXT_TOKENS) }),
-  useTool: (root, mode) => {
+  useTool: (root, mode, logprobs) => {
     const history = EXAMPLES.flatMap(({ result }): Message[] => [
       ORDER,
       { role: 'assistant', content: '', tool_calls: [{ function: { name: TOOL, arguments: {} } }] },
@@ -97,6 +97,7 @@ const ollamaChat: Api = {
     return sendOllamaChat(root, mode, {
       messages: [...history, ORDER],
       tools,
+      logprobs,
       options: optionsOf(TOOL_TOKENS),
     });
   },
@@ -130,7 +131,7 @@ export async function readAll<T>(stream: AsyncIterable<T>): Promise<T[]> {
 async function sendChat(
   root: string,
   mode: Mode,
-  fields: Pick<OpenAI.ChatCompletionCreateParams, 'messages' | 'tools' | 'max_tokens'>,
+  fields: Pick<OpenAI.ChatCompletionCreateParams, 'messages' | 'tools' | 'logprobs' | 'max_tokens'>,
 ): Promise<Answer> {
   const body = { model, temperature: 0, seed: 1, ...fields };
   const api = openaiAt(root).chat.completions;
@@ -181,7 +182,7 @@ async function sendMessage(
 async function sendOllamaChat(
   host: string,
   mode: Mode,
-  fields: Pick<Parameters<Ollama['chat']>[0], 'messages' | 'tools' | 'options'>,
+  fields: Pick<Parameters<Ollama['chat']>[0], 'messages' | 'tools' | 'logprobs' | 'options'>,
 ): Promise<Answer> {
   const body = { model, ...fields };
   const api = new Ollama({ host });

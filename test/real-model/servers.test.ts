@@ -1,7 +1,7 @@
 // Flyball before a real Ollama and a real llama-server. Each server starts once, so all of their tests are in this file.
 
 import { Ollama } from 'ollama';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { countReported, type Meter, startMeter, sumCounts } from '../../examples/real-model/meter.ts';
 import { SMALL_MODEL as model } from '../../examples/real-model/models.ts';
 import type { UsageView } from '../../sidecar/observe/views/own-views.ts';
@@ -160,12 +160,20 @@ describe.each([
   ['llamacpp', 'responses'],
   ['llamacpp', 'messages'],
 ] as const)('a tool call that the model writes at %s in %s', (upstream, api) => {
-  it.each(MODES)('reaches a %s client only without the rule, and asking again is counted', async (mode) => {
+  it.each(
+    MODES,
+  )('reaches a %s client only without the rule, not even in pieces, and asking again is counted', async (mode) => {
     const free = await APIS[api].useTool(newAgent('limit', upstream).root, mode);
     expect(free.toolNames).toEqual([TOOL]);
 
     const agent = newAgent('toolRule', upstream);
-    const governed = await APIS[api].useTool(agent.root, mode);
+    const wire = await startMeter(agent.root);
+    onTestFinished(wire.close);
+    // llama-server refuses logprobs in a stream with tools.
+    const logprobs = upstream === 'ollama' || mode === 'plain' || undefined;
+    const governed = await APIS[api].useTool(wire.url, mode, logprobs);
+    const received = wire.take().join('');
+    expect(received).not.toMatch(/arguments|input_json_delta|"tool_use"/);
     expect(governed.toolNames).toEqual([]);
     expect(governed.text).toContain(`[The tool ${TOOL} was not run:`);
     const answers = meters[upstream].take();

@@ -55,6 +55,8 @@ export type ModelAnswer = {
   readonly parts: readonly JsonObject[];
   /** The container in which the model's code waits for the results. */
   readonly container?: string;
+  /** The length of its thinking, in APIs whose agents join the thinking of several answers into one text. */
+  readonly thinkingLength?: number;
   /** The model stopped normally with a single answer, so it can be asked to continue. */
   readonly canContinue: boolean;
 };
@@ -89,6 +91,8 @@ export type WithheldCall = {
   readonly callsBefore: number;
   /** The number of parts after it in its answer. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
+  /** See `ModelAnswer.thinkingLength`. */
+  readonly thinkingLength?: number | undefined;
 };
 
 /** How a conversation that the provider stores differs from the agent's view of it. */

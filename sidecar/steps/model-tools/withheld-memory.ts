@@ -72,7 +72,7 @@ export class WithheldMemory implements WithheldCalls {
 
   /** Keeps the withheld calls of one answer. */
   keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
-    const { parts } = answer;
+    const { parts, thinkingLength } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
     for (const [at, { notice, ...call }] of denied.entries()) {
@@ -80,7 +80,8 @@ export class WithheldMemory implements WithheldCalls {
       const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
       const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
       const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
-      if (key !== undefined) records.set(key, [...(records.get(key) ?? []), { ...call, partsAfter }]);
+      if (key !== undefined)
+        records.set(key, [...(records.get(key) ?? []), { ...call, thinkingLength, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({
       ...call,
@@ -112,7 +113,9 @@ export class WithheldMemory implements WithheldCalls {
 
 /** A call without an id counts as the last part. */
 function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
-  return parts.findLastIndex(({ id }) => call.id === undefined || id === call.id);
+  return parts.findLastIndex(
+    ({ id, call_id }) => (call.id === undefined || id === call.id) && call_id === call.call_id,
+  );
 }
 
 function isWithheldCall(value: unknown): value is WithheldCall {

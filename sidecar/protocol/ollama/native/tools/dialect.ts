@@ -2,6 +2,7 @@
 
 import { mapOf } from '../../../json/json.ts';
 import { askAgain, restore } from '../../../openai/chat/tools/history.ts';
+import { SILENT_TOKENS } from '../../../openai/chat/tools/logprobs.ts';
 import { filterOffers } from '../../../openai/chat/tools/offers.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { NativeChatReader } from './reader.ts';
@@ -9,7 +10,7 @@ import { NativeChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'ollama/chat',
-  marker: toMarker(/tool_calls"/),
+  marker: toMarker(new RegExp(`tool_calls"|${SILENT_TOKENS.source}`)),
   // Clients parse each line, also an empty one. A space becomes part of the next.
   keepAlive: ' ',
   namesEvents: false,

@@ -2,27 +2,28 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, mapsOf, textOf, toArguments } from '../../../json/json.ts';
+import { CALL_FIELDS, merge, thinkingLengthOf } from '../../../openai/chat/tools/deltas.ts';
+import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
 /** The parts of the assembled answer are the message without its calls, and then each call. */
 export class NativeChatReader implements ToolCallReader {
-  readonly isInCall = false;
+  isInCall = false;
   readonly #calls: JsonObject[] = [];
-  #content = '';
-  #thinking = '';
+  readonly #message: Record<string, unknown> = { role: 'assistant', content: '' };
   #canContinue = false;
 
   get answer(): ModelAnswer {
-    const message = { role: 'assistant', content: this.#content, thinking: this.#thinking || undefined };
-    return { id: '', parts: [message, ...this.#calls], canContinue: this.#canContinue };
+    const thinkingLength = thinkingLengthOf(this.#message);
+    return { id: '', parts: [this.#message, ...this.#calls], canContinue: this.#canContinue, thinkingLength };
   }
 
-  read({ message, done, done_reason: reason = 'stop' }: JsonObject): ToolCall[] {
-    const { content, thinking, tool_calls: calls } = mapOf(message);
-    this.#content += textOf(content);
-    this.#thinking += textOf(thinking);
+  read({ message, logprobs, done, done_reason: reason = 'stop' }: JsonObject): ToolCall[] {
+    const calls = mapsOf(mapOf(message).tool_calls);
+    merge(this.#message, mapOf(message), CALL_FIELDS);
+    this.isInCall = calls.length === 0 && done !== true && hasSilentTokens(logprobs, mapOf(message));
     this.#canContinue ||= done === true && reason === 'stop';
-    return mapsOf(calls).map((part) => {
+    return calls.map((part) => {
       this.#calls.push(part);
       const { name, arguments: args } = mapOf(part.function);
       return { part, index: 0, names: namesOfTool(textOf(name)), args: toArguments(args) };

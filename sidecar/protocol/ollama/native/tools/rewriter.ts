@@ -1,13 +1,15 @@
 // Rewrites an answer of Ollama's own chat, adding a notice to the content for each withheld call.
 
-import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
+import { CALL_FIELDS, merge } from '../../../openai/chat/tools/deltas.ts';
+import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
 export class NativeChatRewriter implements AnswerRewriter {
   /** The line with `done`. A plain answer is such a line. */
   #closing: JsonObject[] = [];
-  /** The content in the previous answer's closing line. It is sent with the next line. */
-  #carried = '';
+  /** The message in the previous answer's closing line. It is sent with the next line. */
+  #carried: Record<string, unknown> | undefined;
 
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const texts = new Map(Array.from(notices, ([{ part }, notice]) => [part, notice?.text ?? '']));
@@ -20,7 +22,8 @@ export class NativeChatRewriter implements AnswerRewriter {
   }
 
   next(): void {
-    this.#carried = this.#closing.map(({ message }) => textOf(mapOf(message).content)).join('');
+    this.#carried = {};
+    for (const { message } of this.#closing) merge(this.#carried, mapOf(message), CALL_FIELDS);
     this.#closing = [];
   }
 
@@ -33,13 +36,16 @@ export class NativeChatRewriter implements AnswerRewriter {
     if (!isMap(message)) return event;
     const calls = mapsOf(message.tool_calls);
     const allowed = calls.filter((call) => !texts.has(call));
-    if (allowed.length === calls.length && this.#carried === '') return event;
-    const content =
-      this.#carried + textOf(message.content) + calls.map((call) => texts.get(call) ?? '').join('');
-    this.#carried = '';
+    const hidesTokens = texts.size > 0 && hasSilentTokens(event.logprobs, message);
+    if (allowed.length === calls.length && !hidesTokens && this.#carried === undefined) return event;
+    const whole = this.#carried ?? {};
+    this.#carried = undefined;
+    merge(whole, message, CALL_FIELDS);
+    merge(whole, { content: calls.map((call) => texts.get(call) ?? '').join('') });
     return {
       ...event,
-      message: { ...message, content, tool_calls: allowed.length > 0 ? allowed : undefined },
+      message: { ...whole, tool_calls: allowed.length > 0 ? allowed : undefined },
+      logprobs: hidesTokens ? undefined : event.logprobs,
     };
   }
 }

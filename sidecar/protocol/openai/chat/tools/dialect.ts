@@ -3,13 +3,14 @@
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { askAgain, restore, toResult, toStored } from './history.ts';
+import { SILENT_TOKENS } from './logprobs.ts';
 import { filterOffers, SEARCH_FIELD } from './offers.ts';
 import { ChatReader } from './reader.ts';
 import { ChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'openai/chat',
-  marker: toMarker(/_calls?"(?!:null)/),
+  marker: toMarker(new RegExp(`_calls?"(?!:null)|${SILENT_TOKENS.source}`)),
   offerMarker: SEARCH_FIELD,
   keepAlive: ': keep-alive\n\n',
   namesEvents: false,

@@ -3,7 +3,8 @@
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
-import type { ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { THINKING_FIELDS } from './deltas.ts';
 import { LEGACY } from './reader.ts';
 
 const FORMS = { isCall: (part: JsonObject) => isMap(part.function ?? part.custom), signatureOf: () => '' };
@@ -32,29 +33,60 @@ export function toStored(call: JsonObject): JsonObject {
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
   const messages = request.get('messages');
   if (!Array.isArray(messages) || !messages.every(isMap)) return;
-  request.set(
-    'messages',
-    messages.flatMap((message) => restoreMessage(message, withheld)),
-  );
+  const restored: JsonObject[] = [];
+  let [owed, results]: [WithheldCall[], number] = [[], 0];
+  for (const [message, calls] of messages.flatMap((each) => restoreMessage(each, withheld))) {
+    // Without ids, as at Ollama, only the order pairs results with calls.
+    for (
+      ;
+      owed[0] && (message.role !== 'tool' || owed[0].callsBefore <= results);
+      owed = owed.slice(1), results++
+    )
+      restored.push(owed[0].result);
+    restored.push(message);
+    [owed, results] = message.role === 'tool' ? [owed, results + 1] : [calls, 0];
+  }
+  request.set('messages', [...restored, ...owed.map(({ result }) => result)]);
 }
 
-function restoreMessage(message: JsonObject, withheld: WithheldCalls): JsonObject[] {
+/** The answers in a message, each with its withheld calls. */
+function restoreMessage(message: JsonObject, withheld: WithheldCalls): [JsonObject, WithheldCall[]][] {
   const { role, content, tool_calls, function_call } = message;
-  if (role !== 'assistant') return [message];
+  if (role !== 'assistant') return [[message, []]];
   const given = [
     ...(typeof content === 'string' ? [{ text: content }] : mapsOf(content)),
     ...mapsOf(tool_calls),
     ...(isMap(function_call) ? [{ type: LEGACY, function: function_call }] : []),
   ];
-  const restored = restoreAnswers(given, withheld, FORMS)?.flatMap(({ parts, withheld: calls }) => [
-    {
-      ...message,
-      content: parts.map(({ text }) => textOf(text)).join('') || null,
+  const answers = restoreAnswers(given, withheld, FORMS);
+  if (answers === undefined) return [[message, []]];
+  const rest = { ...message };
+  return answers.map(({ parts, withheld: calls }, at) => {
+    const own = parts.filter((part) => !FORMS.isCall(part));
+    const text = own.map(({ text }) => textOf(text)).join('') || null;
+    const answer = {
+      ...(at < answers.length - 1 ? takeShare(rest, calls.at(-1)?.thinkingLength) : rest),
+      content: Array.isArray(content) && own.length > 0 ? own : text,
       ...toCallFields(parts.filter(FORMS.isCall)),
-    },
-    ...calls.map(({ result }) => result),
-  ]);
-  return restored ?? [message];
+    };
+    return [answer, calls];
+  });
+}
+
+/** Takes the fields of its first answer out of a message: `length` of its thinking, or of a list up to a signature. */
+function takeShare(rest: Record<string, unknown>, length: number | undefined): JsonObject {
+  const share: Record<string, unknown> = { ...rest, cache_control: undefined };
+  for (const field of THINKING_FIELDS) {
+    const all = rest[field];
+    if (!Array.isArray(all) && (typeof all !== 'string' || length === undefined)) continue;
+    const end = Array.isArray(all)
+      ? mapsOf(all).findIndex(({ signature, data }) => signature || data) + 1 || all.length
+      : length;
+    [share[field], rest[field]] = [all.slice(0, end), all.slice(end)].map((part) =>
+      part.length > 0 ? part : undefined,
+    );
+  }
+  return share;
 }
 
 export function askAgain(

@@ -12,13 +12,17 @@ import {
   textOf,
   toArguments,
 } from '../../../json/json.ts';
-import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
+import {
+  type ModelAnswer,
+  type ToolCall,
+  type ToolCallReader,
+  toStray,
+} from '../../../tool-calls/tool-dialect.ts';
+import { CALL_FIELDS, merge, thinkingLengthOf } from './deltas.ts';
+import { hasSilentTokens } from './logprobs.ts';
 
 /** The internal type of a `function_call`, the predecessor of `tool_calls`. */
 export const LEGACY = 'function_call';
-
-/** These fields are never split across deltas. Some servers repeat them in each delta, or give each delta a new id. */
-const NEVER_SPLIT: ReadonlySet<string> = new Set(['role', 'id', 'type']);
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
@@ -38,25 +42,28 @@ export class ChatReader implements ToolCallReader {
    * the answer.
    */
   #finishesEarly = false;
+  #awaitsCall = false;
 
   get isInCall(): boolean {
-    return this.#open.length > 0;
+    return this.#open.length > 0 || this.#awaitsCall;
   }
 
   get answer(): ModelAnswer {
     const canContinue = !this.#hasChoices && WHOLE.has(this.#finishReason);
-    return { id: this.#id, parts: [this.#message, ...this.#calls], canContinue };
+    const parts = [this.#message, ...this.#calls.filter((call) => !isStray(call))];
+    return { id: this.#id, parts, canContinue, thinkingLength: thinkingLengthOf(this.#message) };
   }
 
   read(event: JsonObject): ToolCall[] {
     const { id, choices } = event;
     this.#id ||= textOf(id);
     const calls: ToolCall[] = [];
-    for (const { index, delta, message, finish_reason } of mapsOf(choices)) {
+    for (const { index, delta, message, logprobs, finish_reason } of mapsOf(choices)) {
       const choice = numberOf(index);
       this.#hasChoices ||= choice > 0;
       const isWhole = isPlain(event, { message, delta });
       this.#add(choice, mapOf(isWhole ? message : delta), !isWhole);
+      this.#awaitsCall = !finish_reason && hasSilentTokens(logprobs, mapOf(delta));
       if (!finish_reason) continue;
       this.#finishReason = finish_reason;
       calls.push(...this.#finish(choice));
@@ -78,7 +85,7 @@ export class ChatReader implements ToolCallReader {
   }
 
   #add(choice: number, delta: JsonObject, isStream: boolean): void {
-    merge(this.#message, delta, NOT_OF_MESSAGE);
+    merge(this.#message, delta, CALL_FIELDS);
     if (isMap(delta.function_call))
       this.#addToCall(choice, LEGACY, { type: LEGACY, function: delta.function_call });
     for (const call of mapsOf(delta.tool_calls)) this.#addToCall(choice, isStream ? call.index : call, call);
@@ -92,17 +99,21 @@ export class ChatReader implements ToolCallReader {
       this.#open.push(call);
       this.#calls.push(call.part);
     }
-    merge(call.part, delta, NOT_OF_CALL);
+    merge(call.part, delta, ['index']);
   }
 
   /**
-   * A delta without an index continues the call with its id, else the last call without an index, else the last call.
+   * An id counts for more than an index, unless the delta names a tool. A delta with neither continues the last call
+   * without an index, else the last call.
    */
-  #openCallOf(choice: number, key: unknown, { id }: JsonObject): OpenCall | undefined {
-    const byKey = this.#open.findLast((open) => open.choice === choice && open.key === key);
-    if (key !== undefined && key !== null) return byKey;
-    const own = this.#open.filter((open) => open.choice === choice && open.key !== LEGACY);
-    return own.findLast(({ part }) => id && part.id === id) ?? byKey ?? own.at(-1);
+  #openCallOf(choice: number, key: unknown, delta: JsonObject): OpenCall | undefined {
+    const own = this.#open.filter(
+      (open) => open.choice === choice && (open.key === LEGACY) === (key === LEGACY),
+    );
+    const byId = own.filter(({ part }) => delta.id && part.id === delta.id);
+    const hasKey = (open: OpenCall): boolean => open.key === key;
+    if (key === undefined || key === null) return byId.at(-1) ?? own.findLast(hasKey) ?? own.at(-1);
+    return byId.findLast(hasKey) ?? (isStray(delta) ? byId.at(-1) : undefined) ?? own.findLast(hasKey);
   }
 }
 
@@ -111,7 +122,8 @@ function isBlank({ id, function: given, custom }: JsonObject): boolean {
   return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
 }
 
-function mayContinue({ part, args }: ToolCall): boolean {
+/** Whether the arguments of a function are not yet complete. */
+export function mayContinue({ part, args }: ToolCall): boolean {
   return isMap(part.function) && (args === undefined || !part.function.arguments);
 }
 
@@ -129,9 +141,6 @@ export function isPlain({ object }: JsonObject, { message, delta }: JsonObject):
   );
 }
 
-const NOT_OF_MESSAGE = ['tool_calls', 'function_call'];
-const NOT_OF_CALL = ['index'];
-
 /**
  * Whether the delta starts a new call. Some servers give all calls the same index or none, and some send no id either.
  */
@@ -144,35 +153,13 @@ function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
-function merge(whole: Record<string, unknown>, delta: JsonObject, except: readonly string[] = []): void {
-  for (const field in delta)
-    if (field !== '__proto__' && !except.includes(field))
-      whole[field] = joined(field, whole[field], delta[field]);
-}
-
-function joined(field: string, known: unknown, added: unknown): unknown {
-  if (typeof added === 'string') {
-    const isRepeated = NEVER_SPLIT.has(field) ? Boolean(known) : field === 'name' && known === added;
-    return isRepeated ? known : textOf(known) + added;
-  }
-  if (Array.isArray(added)) return appended(Array.isArray(known) ? known : [], added);
-  if (!isMap(added) || !isMap(known)) return added ?? known;
-  const whole = { ...known };
-  merge(whole, added);
-  return whole;
-}
-
-/** Lists that this reader created. They belong to no event, so they can grow in place. */
-const OWN_LISTS = new WeakSet<unknown[]>();
-
-function appended(known: unknown[], added: readonly unknown[]): unknown[] {
-  const list = OWN_LISTS.has(known) ? known : [...known];
-  OWN_LISTS.add(list);
-  for (const item of added) list.push(item);
-  return list;
+/** Arguments whose labels lead to no call with a name. */
+function isStray(part: JsonObject): boolean {
+  return !mapOf(part.function ?? part.custom).name;
 }
 
 function toCall({ choice, part }: OpenCall): ToolCall {
+  if (isStray(part)) return toStray(part, choice);
   const { name, input, arguments: args } = mapOf(part.function ?? part.custom);
   return {
     part,

@@ -1,16 +1,18 @@
 // Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
 
-import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { CALL_FIELDS, merge } from './deltas.ts';
 import { toCallFields } from './history.ts';
-import { isPlain } from './reader.ts';
+import { hasSilentTokens } from './logprobs.ts';
+import { isPlain, mayContinue } from './reader.ts';
 
 export class ChatRewriter implements AnswerRewriter {
   readonly #id: string;
   /** The number of calls that the agent has received, by choice. */
   readonly #callCounts = new Map<number, number>();
-  /** The content of plain answers, by choice. */
-  readonly #contents = new Map<number, string>();
+  /** The joined message of plain answers, by choice. */
+  readonly #messages = new Map<number, Record<string, unknown>>();
   #isFirst = true;
   #closing: JsonObject[] = [];
 
@@ -32,13 +34,15 @@ export class ChatRewriter implements AnswerRewriter {
     const toChunk = (index: number, delta: JsonObject): JsonObject =>
       this.#toChunk(last, [{ index, delta, finish_reason: null }]);
     return [
-      ...events.flatMap((event) => this.#withoutCalls(event)),
+      ...events.flatMap((event) => this.#withoutCalls(event, notices)),
       ...[...notices].flatMap(([{ index }, notice]) =>
         notice ? [toChunk(index, { content: notice.text })] : [],
       ),
       ...calls
         .filter((call) => !notices.has(call))
-        .map(({ index, part }) => toChunk(index, toCallFields([{ index: this.#count(index, 1), ...part }]))),
+        .map((call) =>
+          toChunk(call.index, toCallFields([{ index: this.#count(call.index, 1), ...toOwn(call, notices) }])),
+        ),
     ];
   }
 
@@ -70,33 +74,37 @@ export class ChatRewriter implements AnswerRewriter {
 
   #rewriteWhole(choice: JsonObject, calls: readonly ToolCall[], notices: Notices): JsonObject {
     const index = numberOf(choice.index);
-    const message = mapOf(choice.message);
     const own = calls.filter((call) => call.index === index);
     const allowed = own.filter((call) => !notices.has(call)).map(({ part }) => part);
-    const texts = [
-      this.#contents.get(index),
-      ...textsOf(message.content),
-      ...own.map((call) => notices.get(call)?.text),
-    ];
-    const content = texts.join('');
-    this.#contents.set(index, content);
+    const message = this.#messages.get(index) ?? {};
+    this.#messages.set(index, message);
+    merge(message, mapOf(choice.message), CALL_FIELDS);
+    for (const call of own) merge(message, { content: notices.get(call)?.text });
     this.#count(index, allowed.length);
-    return { ...choice, message: { ...message, content: content || null, ...toCallFields(allowed) } };
+    return {
+      ...withoutTokens(choice, choice.message, notices),
+      message: { ...message, content: message.content || null, ...toCallFields(allowed) },
+    };
   }
 
   /** Removes the calls from an event. Finish reasons and usage are buffered until the end. */
-  #withoutCalls(event: JsonObject): JsonObject[] {
+  #withoutCalls(event: JsonObject, notices: Notices): JsonObject[] {
     if (!Array.isArray(event.choices)) return [event];
-    const choices = mapsOf(event.choices);
+    const choices: JsonObject[] = mapsOf(event.choices).map((choice) => ({
+      ...withoutTokens(choice, choice.delta, notices),
+      message: isMap(choice.message) ? { ...choice.message, ...toCallFields([]) } : choice.message,
+    }));
     const ends = choices
       .filter(({ finish_reason }) => finish_reason)
       .map((choice) => ({ ...choice, delta: {}, logprobs: null }));
     const isUsage = isMap(event.usage) && (choices.length === 0 || this.#closing.length > 0);
     if (ends.length > 0 || isUsage) this.#closing.push({ ...event, choices: ends });
-    const rest = choices
-      .map((choice) => ({ ...choice, delta: this.#restOf(mapOf(choice.delta)), finish_reason: null }))
-      .filter(({ delta }) => Object.values(delta).some(Boolean));
-    return rest.length === 0 ? [] : [this.#toChunk(event, rest)];
+    const rest = choices.flatMap(({ finish_reason, ...choice }) => {
+      const delta = this.#restOf(mapOf(choice.delta));
+      const hasMore = !finish_reason && Object.values({ ...choice, index: 0, delta: 0 }).some(Boolean);
+      return hasMore || Object.values(delta).some(Boolean) ? [{ ...choice, delta, finish_reason: null }] : [];
+    });
+    return rest.length > 0 || (choices.length === 0 && !isUsage) ? [this.#toChunk(event, rest)] : [];
   }
 
   /** Clients concatenate a repeated role like text, so only the first answer sends it. */
@@ -109,6 +117,17 @@ export class ChatRewriter implements AnswerRewriter {
   }
 }
 
-function textsOf(content: unknown): string[] {
-  return typeof content === 'string' ? [content] : mapsOf(content).map(({ text }) => textOf(text));
+function withoutTokens(choice: JsonObject, message: unknown, notices: Notices): JsonObject {
+  const isWithheld = notices.size > 0 && hasSilentTokens(choice.logprobs, mapOf(message));
+  return isWithheld ? { ...choice, logprobs: null } : choice;
+}
+
+/**
+ * Broken arguments may have the pieces that a withheld call lacks, if the server labels both calls alike. They stay
+ * broken, so that the agent does not run the tool without them.
+ */
+function toOwn(call: ToolCall, notices: Notices): JsonObject {
+  const { part, args } = call;
+  const isMixed = args === undefined && isMap(part.function) && [...notices.keys()].some(mayContinue);
+  return isMixed ? { ...part, function: { ...mapOf(part.function), arguments: '{' } } : part;
 }

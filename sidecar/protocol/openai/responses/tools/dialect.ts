@@ -10,7 +10,7 @@ import { ResponseRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'openai/responses',
-  marker: toMarker(/_call"/),
+  marker: toMarker(/_call["_]/),
   offerMarker: 'container_',
   // Codex does not count an SSE comment as activity.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',

@@ -15,7 +15,7 @@ import { isCall } from './call-items.ts';
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
 
 /** An item, and its missing result. */
-type Restored = Pick<WithheldCall, 'part'> & Partial<Pick<WithheldCall, 'result'>>;
+type Restored = Pick<WithheldCall, 'part'> & Partial<WithheldCall>;
 
 /** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
 export function signatureOf(item: JsonObject): string {
@@ -26,14 +26,26 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   const given = request.get('input');
   if (!Array.isArray(given) || !given.every(isMap)) return;
   const input: JsonObject[] = [];
-  const owed: JsonObject[] = [];
-  for (const { part, result } of given.flatMap((item) => restoreItem(item, withheld))) {
-    if (!isCall(part)) input.push(...owed.splice(0));
+  for (const { part, result } of withResults(given.flatMap((item) => restoreItem(item, withheld)))) {
     if (isNotice(part)) addForgotten(input, part);
     else input.push(result === undefined ? part : fitCall(part, input));
-    if (result !== undefined) owed.push(result);
   }
-  request.set('input', [...input, ...owed]);
+  request.set('input', input);
+}
+
+/** Adds each result after the whole of its answer, where it stood when the model was asked again. */
+function* withResults(items: readonly Restored[]): Generator<Restored> {
+  const owed: Restored[] = [];
+  let partsLeft = Number.POSITIVE_INFINITY;
+  for (const item of items) {
+    const { part, result, partsAfter } = item;
+    const isOver = partsLeft === 0 || (Number.isFinite(partsLeft) && isCall(part)) || isOfAgent(part);
+    if (isOver) yield* owed.splice(0);
+    partsLeft = partsAfter ?? (isOver ? Number.POSITIVE_INFINITY : partsLeft - 1);
+    yield item;
+    if (result !== undefined) owed.push({ part: result });
+  }
+  yield* owed;
 }
 
 function restoreItem(item: JsonObject, withheld: WithheldCalls): Restored[] {
@@ -48,7 +60,9 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Restored[] {
     // If a client has merged messages, the id is that of the first.
     const keepsId = at === 0 && id !== '' && !isOurs;
     const content = [{ type: 'output_text', text: piece, annotations: [] }];
-    return { part: keepsId ? { ...item, content } : { role: 'assistant', content: piece } };
+    return {
+      part: keepsId ? { ...item, content } : { role: 'assistant', phase: item.phase, content: piece },
+    };
   });
 }
 
@@ -96,6 +110,10 @@ export function askAgain(
 function inputOf(request: RequestDocument): readonly unknown[] {
   const input = request.get('input');
   return typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
+}
+
+function isOfAgent({ role = 'assistant', type }: JsonObject): boolean {
+  return role !== 'assistant' || textOf(type).endsWith('_call_output');
 }
 
 function isReasoning({ type, id }: JsonObject): boolean {

@@ -1,8 +1,8 @@
 // Filters the tools that a responses request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
-import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -24,12 +24,34 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     if (allowed === undefined && choice.mode === 'required') return true;
     request.set('tool_choice', allowed ?? 'none');
   } else if (isMap(choice)) keeps(offerOf(choice), true);
-  if (narrowTools(request, narrow, ['tool_choice']) && choice === 'required') return true;
+  const offered = request.get('tools');
+  const isNoneLeft = narrowTools(request, narrow, ['tool_choice']);
+  const isSearchLast = request.get('tools') !== offered && fitSearch(request);
+  if ((isNoneLeft || isSearchLast) && choice === 'required') return true;
+  const narrowItem = (item: unknown): unknown => {
+    if (!isMap(item)) return [item];
+    // The result of a search stays even if it is empty, because its call needs it.
+    if (item.type === 'tool_search_output')
+      return narrowGroup(item, 'tools', narrow) ?? { ...item, tools: [] };
+    return item.type === 'additional_tools' ? (narrowGroup(item, 'tools', narrow) ?? []) : item;
+  };
   const input = request.get('input');
-  const narrowItem = (item: unknown): unknown =>
-    isMap(item) && item.type === 'additional_tools' ? (narrowGroup(item, 'tools', narrow) ?? []) : [item];
   if (Array.isArray(input)) request.set('input', input.flatMap(narrowItem));
   return false;
+}
+
+/** The API refuses deferred tools without a search, and its own search without them. See `narrowTools` for the result. */
+function fitSearch(request: RequestDocument): boolean {
+  const tools = mapsOf(request.get('tools'));
+  const defers = (tool: JsonObject): boolean =>
+    Boolean(tool.defer_loading) || mapsOf(tool.tools).some(defers);
+  const loaded: Narrow = (tool) =>
+    defers(tool) ? { ...narrowGroup(tool, 'tools', loaded), defer_loading: undefined } : tool;
+  const search = tools.find(({ type }) => type === 'tool_search');
+  const idle = search?.execution === 'client' || tools.some(defers) ? undefined : search;
+  return narrowTools(request, search ? (tool) => (tool === idle ? undefined : tool) : loaded, [
+    'tool_choice',
+  ]);
 }
 
 /** The offer for a tool, or for a `tool_choice` that names one. */

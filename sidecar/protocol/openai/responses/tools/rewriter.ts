@@ -7,18 +7,19 @@ import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 import { NOTICE_ITEM } from './history.ts';
-import { keyOf, repeatedItems } from './same-items.ts';
+import { repeatedItems } from './same-items.ts';
 
-const LAST_EVENT = /^response\.(completed|incomplete|failed)$/;
+const LAST_EVENT = /^response\.(completed|incomplete|failed|cancelled|done)$/;
 
 export class ResponseRewriter implements AnswerRewriter {
   readonly #id: string;
   readonly #numbers = new PartNumbers();
-  /** The notices of the current answer, by the item of their call. */
-  readonly #notices = new Map<JsonObject, ToolNotice | undefined>();
+  /** What stands for each call of the current answer in its output: a notice or nothing. Undefined if it is allowed. */
+  readonly #shown = new Map<JsonObject, JsonObject[] | undefined>();
+  /** The output of earlier answers. */
   readonly #output: JsonObject[] = [];
   #sequence: number | undefined;
-  #last: JsonObject | undefined;
+  #closing: JsonObject[] = [];
 
   constructor(id: string) {
     this.#id = id;
@@ -26,38 +27,47 @@ export class ResponseRewriter implements AnswerRewriter {
 
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     this.#sequence ??= numberOf(events[0]?.sequence_number);
-    for (const [{ part }, notice] of notices) this.#notices.set(part, notice);
-    const unsaid = new Set(notices.keys());
-    const withheldFirst = [...unsaid, ...calls];
-    const rewritten = events.flatMap((event) => {
-      const call = callOf(event, withheldFirst);
-      if (call === undefined || !notices.has(call)) return this.#pass(event);
-      return unsaid.delete(call) ? this.#replace(call.index, notices.get(call)) : [];
-    });
+    const replaced = new Map(
+      [...notices.keys()].flatMap(({ pieces = [] }) => pieces.map((piece) => [piece, [] as ToolCall[]])),
+    );
+    for (const call of calls.filter(({ names }) => names.length > 0)) {
+      const notice = notices.get(call);
+      this.#shown.set(call.part, notices.has(call) ? (notice ? [toMessage(notice)] : []) : undefined);
+      if (notices.has(call)) replaced.get(call.pieces?.[0] ?? {})?.push(call);
+    }
+    const rewritten = events.flatMap(
+      (event) =>
+        replaced.get(event)?.flatMap((call) => this.#replace(call.index, notices.get(call))) ??
+        this.#pass(event),
+    );
     return rewritten.map((event) => this.#numbered(event));
   }
 
   next(): void {
     this.#numbers.next();
-    this.#notices.clear();
-    this.#last = undefined;
+    this.#output.push(
+      ...(this.#closing.map((event) => this.#outputOf(event)).find(({ length }) => length > 0) ?? []),
+    );
+    this.#shown.clear();
+    this.#closing = [];
   }
 
   end(): JsonObject[] {
-    const last = this.#last;
-    if (last === undefined) return [];
-    const whole = { id: this.#id, output: this.#output };
-    return [
-      isMap(last.response)
+    return this.#closing.map((last) => {
+      const hasOutput = mapOf(last.response ?? last).output !== undefined;
+      const whole = {
+        id: this.#id,
+        output: hasOutput ? [...this.#output, ...this.#outputOf(last)] : undefined,
+      };
+      return isMap(last.response)
         ? this.#numbered({ ...last, response: { ...last.response, ...whole } })
-        : { ...last, ...whole },
-    ];
+        : { ...last, ...whole };
+    });
   }
 
   #pass(event: JsonObject): JsonObject[] {
     if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
-      this.#last = event;
-      this.#output.push(...this.#withNotices(mapsOf(mapOf(event.response ?? event).output)));
+      this.#closing = [...this.#closing.slice(-1), event];
       return [];
     }
     if (isMap(event.response)) return [];
@@ -66,14 +76,10 @@ export class ResponseRewriter implements AnswerRewriter {
     return [output_index === event.output_index ? event : { ...event, output_index }];
   }
 
-  #withNotices(output: readonly JsonObject[]): JsonObject[] {
-    const withheld = repeatedItems(output, [...this.#notices.keys()]);
-    return output.flatMap((item, at) => {
-      const call = withheld[at];
-      if (call === undefined || !isCall(item)) return [item];
-      const notice = this.#notices.get(call);
-      return notice === undefined ? [] : [toMessage(notice)];
-    });
+  #outputOf(last: JsonObject): JsonObject[] {
+    const output = mapsOf(mapOf(last.response ?? last).output);
+    const calls = repeatedItems(output, [...this.#shown.keys()]);
+    return output.flatMap((item, at) => (isCall(item) && this.#shown.get(calls[at] ?? item)) || [item]);
   }
 
   #replace(index: number, notice: ToolNotice | undefined): JsonObject[] {
@@ -88,18 +94,6 @@ export class ResponseRewriter implements AnswerRewriter {
     this.#sequence = sequence_number + 1;
     return event.sequence_number === sequence_number ? event : { ...event, sequence_number };
   }
-}
-
-/** The call that an event belongs to: by id, or else by output index. */
-function callOf(
-  { item, item_id, output_index }: JsonObject,
-  calls: readonly ToolCall[],
-): ToolCall | undefined {
-  const hasId = ({ part }: ToolCall): boolean =>
-    isMap(item) ? keyOf(item) === keyOf(part) : item_id !== undefined && item_id === part.id;
-  const hasNumber = ({ part, index }: ToolCall): boolean =>
-    output_index === index && (!isMap(item) || (isCall(item) && item.name === part.name));
-  return calls.find(hasId) ?? calls.find(hasNumber);
 }
 
 function toText(text: string): JsonObject {

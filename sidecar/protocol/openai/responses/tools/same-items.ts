@@ -5,31 +5,29 @@ import type { JsonObject } from '../../../json/json.ts';
 import { argumentsOf } from './call-items.ts';
 
 /** The key of an item, for servers whose ids are stable. */
-export function keyOf(item: JsonObject): unknown {
+function keyOf(item: JsonObject): unknown {
   return item.call_id ?? item.id ?? item.name;
 }
 
 /**
- * For each item of `output`, finds the item of `streamed` that it repeats, if any: by key, or else the first unmatched
- * one with the same content.
+ * For each item of `output`, finds the item of `streamed` that it repeats, if any: the first unmatched one with its key
+ * and content, else with its content, else with its key.
  */
 export function repeatedItems(
   output: readonly JsonObject[],
   streamed: readonly JsonObject[],
 ): (JsonObject | undefined)[] {
-  const byKey = new Map(streamed.map((item) => [keyOf(item), item]));
-  const keys = new Set(output.map(keyOf));
-  const others = new Map<string, JsonObject[]>();
-  for (const item of streamed.toReversed()) {
-    if (keys.has(keyOf(item))) continue;
-    const content = contentOf(item);
-    const alike = others.get(content) ?? [];
-    alike.push(item);
-    others.set(content, alike);
+  const found: (JsonObject | undefined)[] = [];
+  for (const labelOf of [
+    (item: JsonObject) => JSON.stringify(keyOf(item)) + contentOf(item),
+    contentOf,
+    keyOf,
+  ]) {
+    const taken = new Set(found);
+    const left = Map.groupBy(streamed.filter((item) => !taken.has(item)).reverse(), labelOf);
+    for (const [at, item] of output.entries()) found[at] ??= left.get(labelOf(item))?.pop();
   }
-  return output.map(
-    (item) => byKey.get(keyOf(item)) ?? (others.size > 0 ? others.get(contentOf(item))?.pop() : undefined),
-  );
+  return found;
 }
 
 /** Everything in an item that a decision depends on. */

@@ -1,0 +1,72 @@
+// Joins the deltas of a chat message, or of a call, into what a plain answer would have.
+
+import { isMap, type JsonObject, listOf, mapOf, textOf } from '../../../json/json.ts';
+
+/** These fields are never split across deltas. Some servers repeat them in each delta, or give each delta a new id. */
+const NEVER_SPLIT: ReadonlySet<string> = new Set(['role', 'id', 'type', 'format']);
+
+/** The types of list items that are streamed in pieces. */
+const SPLIT_ITEM = /^(text|thinking|reasoning\.(text|summary))$/;
+
+export const CALL_FIELDS = ['tool_calls', 'function_call'];
+
+export const THINKING_FIELDS = [
+  'reasoning_content',
+  'reasoning',
+  'thinking',
+  'reasoning_details',
+  'thinking_blocks',
+];
+
+/** See `ModelAnswer.thinkingLength`. */
+export function thinkingLengthOf(message: JsonObject): number {
+  return Math.max(...THINKING_FIELDS.map((field) => textOf(message[field]).length));
+}
+
+/** Adds a delta to `whole`. Changes nothing that belongs to an event. */
+export function merge(
+  whole: Record<string, unknown>,
+  delta: JsonObject,
+  except: readonly string[] = [],
+): void {
+  for (const field in delta)
+    if (field !== '__proto__' && !except.includes(field))
+      whole[field] = joined(field, whole[field], delta[field]);
+}
+
+function merged(known: JsonObject, delta: JsonObject): JsonObject {
+  const whole = { ...known };
+  merge(whole, delta);
+  return whole;
+}
+
+function joined(field: string, known: unknown, added: unknown): unknown {
+  if (Array.isArray(known) || Array.isArray(added)) return appended(toList(known), toList(added));
+  if (typeof added === 'string') {
+    const isRepeated = NEVER_SPLIT.has(field) ? Boolean(known) : field === 'name' && known === added;
+    return isRepeated ? known : textOf(known) + added;
+  }
+  return isMap(added) && isMap(known) ? merged(known, added) : (added ?? known);
+}
+
+/** Mistral's content is a list in some deltas, and text in others. */
+function toList(value: unknown): readonly unknown[] {
+  return textOf(value) ? [{ type: 'text', text: value }] : listOf(value);
+}
+
+/** Lists that this file created. They belong to no event, so they can grow in place. */
+const OWN_LISTS = new WeakSet<readonly unknown[]>();
+
+function appended(known: readonly unknown[], added: readonly unknown[]): unknown[] {
+  const list = OWN_LISTS.has(known) ? (known as unknown[]) : [...known];
+  OWN_LISTS.add(list);
+  const [last, first] = [mapOf(list.at(-1)), mapOf(added[0])];
+  const isSameItem = ['type', 'index', 'id'].every(
+    (key) => (last[key] ?? first[key]) === (first[key] ?? last[key]),
+  );
+  // A signature ends an item: OpenRouter may give all of them the index 0.
+  const continues = isSameItem && SPLIT_ITEM.test(textOf(first.type)) && list.length > 0 && !last.signature;
+  if (continues) list[list.length - 1] = merged(last, first);
+  for (const item of added.slice(continues ? 1 : 0)) list.push(item);
+  return list;
+}
