@@ -48,7 +48,6 @@ export class Dice {
     return low + (((again ^ (again >>> 15)) >>> 0) / 2 ** 32) * (high - low);
   }
 
-  /** A word without digits, because the rules hardly count a changed number as new content. */
   word(): string {
     return String.fromCharCode(...Array.from({ length: 8 }, () => this.between(97, 123)));
   }

@@ -1,8 +1,7 @@
 // Plays a kind of agent against the real rules, in virtual time.
 
-import { hashString } from '../core/common/hash-string.ts';
-import { fingerprintOf } from '../core/runaways/fingerprint.ts';
 import { type HashedCall, RunawayRules, type RunawayVerdict } from '../core/runaways/runaway-rules.ts';
+import { fingerprintOf } from '../sidecar/protocol/turns/fingerprint.ts';
 import { Dice, type PlayedCall } from './runaway-agent.ts';
 import type { Kind } from './runaway-kinds.ts';
 
@@ -49,7 +48,7 @@ function toSeen({
   turn,
   step: { call, text, isFailure = false },
 }: PlayedCall): HashedCall {
-  const news = [{ ...fingerprintOf([text]), call: call === '' ? 0 : hashString(call) | 0, isFailure }];
+  const news = [fingerprintOf({ call, text, isFailure })];
   const lineage = agent === 0 || isPeer ? undefined : { family: -1, agent, parent };
   return { conversation: agent, target: 0, turn: { length: turn, news }, lineage };
 }

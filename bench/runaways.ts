@@ -7,7 +7,6 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Call } from '../core/call/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
-import { fingerprintOf } from '../core/runaways/fingerprint.ts';
 import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
 import { atOnce } from '../runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
@@ -29,7 +28,7 @@ function spread(values: readonly number[], digits: number): string {
 
 /** A call of a subagent, to which all three rules apply. */
 function toCall(subject: number, turn: number): HashedCall {
-  const news = [{ ...fingerprintOf([`result ${turn}`]), call: turn, isFailure: false }];
+  const news = [{ same: turn + 1, alike: turn + 1, failure: 0, wording: 0 }];
   const lineage = { family: subject, agent: subject, parent: -1 };
   return { conversation: subject, target: 1, turn: { length: turn, news }, lineage };
 }

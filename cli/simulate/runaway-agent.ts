@@ -3,14 +3,12 @@
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
-import { hashString } from '../../core/common/hash-string.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { costMicros } from '../../core/prices/bill.ts';
 import { type AnomalyPlan, planAnomaly } from '../../core/runaways/anomaly-plan.ts';
-import { fingerprintOf } from '../../core/runaways/fingerprint.ts';
 import { QUARANTINE_MS } from '../../core/runaways/quarantine.ts';
 import { type HashedCall, RunawayRules } from '../../core/runaways/runaway-rules.ts';
 import {
@@ -161,7 +159,7 @@ type World = {
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
-const SAME_RESULT = [{ ...fingerprintOf(['no new output']), call: hashString('poll'), isFailure: false }];
+const SAME_RESULT = [{ same: 1, alike: 1, failure: 0, wording: 0 }];
 
 class RunawayAgent {
   readonly #world: World;

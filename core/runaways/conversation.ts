@@ -1,13 +1,15 @@
 // The rule "nothing new". Healthy agents repeat calls too, so a loop is detected by getting only known results.
 
-import { mix } from '../common/hash-string.ts';
-import type { Fingerprint } from './fingerprint.ts';
-
-/** A tool result or a message that a model call adds to its conversation. */
-export type NewItem = Fingerprint & {
-  /** A hash of the tool and its exact arguments; 0 for a message. */
-  readonly call: number;
-  readonly isFailure: boolean;
+/** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
+export type NewItem = {
+  /** Equal for the same call with the same result. */
+  readonly same: number;
+  /** Equal for results that may be a loop or may be work, such as one failure for different items. */
+  readonly alike: number;
+  /** Equal for the same failure, whatever the call; 0 for a result that says something about its own call alone. */
+  readonly failure: number;
+  /** Of the call that failed. Equal for calls that differ only in the item that they ask for. */
+  readonly wording: number;
 };
 
 /** What a model call shows of its conversation. */
@@ -21,22 +23,26 @@ export type ConversationTurn = {
 /** The number of remembered results. With 64, a session that reads 45 files a second time would count as a loop. */
 const MEMORY = 16;
 
-/** The score of a call in which only numbers have changed, as in a progress bar. */
-const ONLY_NUMBERS = 0.5;
+const HASHES = 4;
+
+/** How well a result is known. A call is as well known as the least known of its results. */
+const NEW = 0;
+const ALIKE = 1;
+const KNOWN = 2;
 
 export class Conversation {
   /** Calls in a row that brought nothing new. */
   calls = 0;
-  /** Like `calls`, but a call in which only numbers changed counts half. */
-  score = 0;
+  /** Like `calls`, but with those whose results were only like earlier ones. */
+  alikeCalls = 0;
   /** What these calls have cost. */
   spentMicros = 0;
   /** True once people have been notified of these calls. */
   isNotified = false;
   /** When the history first had its current length. */
   sinceMs = 0;
-  /** Three hashes per result: result with call, shape with call, and for a failure the result alone. */
-  readonly #seen = new Int32Array(3 * MEMORY);
+  /** The hashes of each result, in the order of `NewItem`. */
+  readonly #seen = new Uint32Array(HASHES * MEMORY);
   #next = 0;
   #length = 0;
 
@@ -49,37 +55,32 @@ export class Conversation {
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
-    let step = news.length === 0 ? 0 : 1;
-    for (const each of news) step = Math.min(step, this.#remember(each));
-    if (step === 0) this.resetCounts();
-    else if (hasGrown) {
-      this.calls += 1;
-      this.score += step;
-    }
+    let known = news.length === 0 ? NEW : KNOWN;
+    for (const each of news) known = Math.min(known, this.#remember(each));
+    if (known < KNOWN) this.resetCounts();
+    else if (hasGrown) this.calls += 1;
+    if (known === NEW) this.alikeCalls = 0;
+    else if (hasGrown) this.alikeCalls += 1;
   }
 
-  /** Resets the counts to 0. */
+  /** Ends the run of calls that brought nothing new. */
   resetCounts(): void {
     this.calls = 0;
-    this.score = 0;
     this.spentMicros = 0;
     this.isNotified = false;
   }
 
-  /** Remembers a result, and returns how well it was already known, from 0 to 1. */
-  #remember({ call, result, shape, isFailure }: NewItem): number {
+  /** Remembers a result, and returns how well it was already known. */
+  #remember({ same, alike, failure, wording }: NewItem): number {
     const seen = this.#seen;
-    const same = mix(call, result);
-    const alike = mix(~call, shape);
-    let known = 0;
-    for (let at = 0; at < seen.length && known < 1; at += 3) {
-      if (seen[at] === same || (isFailure && seen[at + 2] === result)) known = 1;
-      else if (seen[at + 1] === alike) known = ONLY_NUMBERS;
+    let known = NEW;
+    for (let at = 0; at < seen.length && known < KNOWN; at += HASHES) {
+      const isReworded = failure !== 0 && seen[at + 2] === failure && seen[at + 3] !== wording;
+      if (seen[at] === same || isReworded) known = KNOWN;
+      else if (seen[at + 1] === alike) known = ALIKE;
     }
-    seen[this.#next] = same;
-    seen[this.#next + 1] = alike;
-    seen[this.#next + 2] = isFailure ? result : 0;
-    this.#next = (this.#next + 3) % seen.length;
+    seen.set([same, alike, failure, wording], this.#next);
+    this.#next = (this.#next + HASHES) % seen.length;
     return known;
   }
 }

@@ -37,6 +37,8 @@ export type RunawayVerdict = {
       readonly rule: 'nothing_new';
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
+      /** False if their results were only like earlier ones, so that they may be work. The act is then a note. */
+      readonly isCertain: boolean;
       readonly spentMicros: number;
       /** For a retry: the time since this call was first sent. */
       readonly waitedMs: number;
@@ -58,6 +60,8 @@ type RuleVerdict = Exclude<RunawayVerdict, { rule: 'ignored_wait' }>;
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
+/** Calls whose results are only like earlier ones get a note this often, and nothing more. */
+const DOUBT_EVERY = 8;
 
 /** At least this many subjects of each kind are remembered, and at most twice as many. */
 export const MAX_SUBJECTS = 8_192;
@@ -118,13 +122,14 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
-    const { score, calls, spentMicros, isNotified, sinceMs } = conversation;
-    if (score < NOTE_AT) return undefined;
-    const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
+    const { calls, alikeCalls, spentMicros, isNotified, sinceMs } = conversation;
+    if (calls < NOTE_AT) return toDoubt(subject, alikeCalls);
+    const act = calls < HOLD_AT ? 'note' : calls >= STOP_AT && mayStop ? 'stop' : 'hold';
     if (act === 'hold') conversation.isNotified = true;
     if (act === 'stop') conversation.resetCounts();
     const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
-    return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
+    const waitedMs = nowMs - sinceMs;
+    return { rule: 'nothing_new', act, subject, isFirst, calls, isCertain: true, spentMicros, waitedMs };
   }
 
   #judgePause({ conversation: subject, target }: HashedCall, nowMs: number): RuleVerdict | undefined {
@@ -159,4 +164,10 @@ export class RunawayRules {
     const forMs = untilMs - nowMs;
     return { rule: 'explosion', act: 'hold', subject, isFirst: !isNotified, forMs, agents, isNested };
   }
+}
+
+function toDoubt(subject: number, calls: number): RuleVerdict | undefined {
+  if (calls === 0 || calls % DOUBT_EVERY !== 0) return undefined;
+  const doubt = { calls, isCertain: false, spentMicros: 0, waitedMs: 0 };
+  return { rule: 'nothing_new', act: 'note', subject, isFirst: false, ...doubt };
 }

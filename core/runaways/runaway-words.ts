@@ -8,7 +8,12 @@ import type { RunawayVerdict } from './runaway-rules.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
 
 /** The note for the model. `tool` is the tool whose results repeat; undefined for several tools, and for messages. */
-export function toNote(calls: number, tool: string | undefined): string {
+export function toNote(
+  { calls, isCertain }: { calls: number; isCertain: boolean },
+  tool: string | undefined,
+): string {
+  if (!isCertain)
+    return `The last ${calls} calls had results much like earlier ones. If you expect that, go on; if not, do something else.`;
   const which = tool === undefined ? '' : ` (\`${tool}\`: always the same)`;
   return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
 }

@@ -5,9 +5,10 @@ import { isMap, type JsonObject, textOf } from '../json/json.ts';
 /** A part of a history item. `id` is '' if calls and results are paired by order. */
 export type ConversationPiece =
   | { readonly kind: 'call'; readonly id: string; readonly tool: string; readonly args: unknown }
-  /** Any other output of the model. */
-  | { readonly kind: 'answer' }
-  | { readonly kind: 'result'; readonly id: string; readonly content: unknown; readonly isFailure: boolean }
+  /** Any other output of the model. `content` is what it said, without its reasoning. */
+  | { readonly kind: 'answer'; readonly content: unknown }
+  /** `isFailure` is the API's own flag, if it has one. */
+  | { readonly kind: 'result'; readonly id: string; readonly content: unknown; readonly isFailure?: boolean }
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
 export interface TurnDialect {
@@ -29,9 +30,4 @@ export function textsOf(content: unknown): string[] {
   if (!isMap(content)) return [String(content)];
   const isText = textOf(content.type).endsWith('text');
   return [isText ? textOf(content.text) : JSON.stringify({ ...content, cache_control: undefined })];
-}
-
-/** For APIs without a failure flag: whether the result starts like a framework's error message. */
-export function readsAsFailure(content: unknown): boolean {
-  return /^\W{0,4}(?:an )?error\b/i.test(textsOf(content)[0] ?? '');
 }

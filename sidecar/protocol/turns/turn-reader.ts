@@ -5,10 +5,10 @@ import { crc32 } from 'node:zlib';
 import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
 import type { ConversationTurn, NewItem } from '../../../core/runaways/conversation.ts';
-import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
 import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import { fingerprintOf } from './fingerprint.ts';
 import { History, MAX_FIRST_ITEMS } from './history.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
@@ -27,7 +27,10 @@ export type ReadTurn = ConversationTurn & {
   withNote(text: string): Buffer;
 };
 
-type ToolCall = Extract<ConversationPiece, { kind: 'call' }>;
+type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
+
+/** So much of a call or result, half at each end, is searched for clocks and ids. Between, every character counts. */
+const SEARCHED_LENGTH = 32 * 1_024;
 
 /** Each of these steps takes about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
@@ -60,7 +63,7 @@ export function* readTurnInSteps(
   const first = calls[0];
   return {
     length,
-    news: answer.length === 0 ? [] : yield* toNews(added, calls, history),
+    news: answer.length === 0 ? [] : yield* toNews(added, answer, history),
     opening: yield* openingOf(history),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
     withNote: history.toNoting(),
@@ -85,42 +88,71 @@ function* lastTurn(history: History): Steps<{ answer: ConversationPiece[]; added
 
 function* toNews(
   added: readonly ConversationPiece[],
-  calls: readonly ToolCall[],
+  answer: readonly ConversationPiece[],
   { needsPauses }: History,
 ): Steps<NewItem[]> {
-  const hashes: number[] = [];
+  const calls = answer.filter((piece) => piece.kind === 'call');
+  const texts: string[] = [];
   for (const { tool, args } of calls) {
-    hashes.push(hashOf(`${tool}\n${JSON.stringify(args)}`));
+    texts.push(yield* shortened([tool, ...[args].flat().map(toJsonText)]));
     if (needsPauses) yield;
   }
-  const byId = new Map(calls.map(({ id }, at) => [id, hashes[at]]));
-  let results = 0;
-  const callOf = (id: string): number => {
-    results += 1;
-    // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as
-    // new.
-    return (id === '' ? hashes[results - 1] : byId.get(id)) ?? hashOf(id);
+  const byId = new Map(calls.map(({ id }, at) => [id, texts[at]]));
+  // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as new.
+  const callOf = (id: string): string => {
+    const next = texts.shift();
+    return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH);
   };
+  // A message replies to what the model said, unless it only accompanies results.
+  const said = calls.length === 0 ? yield* saidIn(answer) : undefined;
   const news: NewItem[] = [];
   for (const piece of added) {
-    news.push(...newsOf(piece, callOf));
+    if (piece.kind === 'message') news.push(ofMessage(said, yield* shortened(textsOf(piece.content))));
+    if (piece.kind === 'result') news.push(...(yield* ofResult(callOf(piece.id), piece)));
     if (needsPauses) yield;
   }
   return news;
 }
 
-function newsOf(piece: ConversationPiece, callOf: (id: string) => number): NewItem[] {
-  if (piece.kind === 'message')
-    return [{ ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false }];
-  if (piece.kind !== 'result') return [];
-  const call = callOf(piece.id);
-  const texts = textsOf(piece.content);
-  return texts.some(isApprovalWait) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
+function* ofResult(call: string, { content, isFailure = false }: ToolResult): Steps<NewItem[]> {
+  const text = yield* shortened(textsOf(content));
+  return isApprovalWait(text) ? [] : [fingerprintOf({ call, text, isFailure })];
 }
 
-/** CRC-32 is native, and many times as fast as a loop. These hashes never leave the process. */
-function hashOf(text: string): number {
-  return crc32(text) | 0;
+/** Beside results, clients add tagged reminders in which a count of tokens or turns changes. */
+function ofMessage(said: string | undefined, text: string): NewItem {
+  const isReminder = said === undefined && text.startsWith('<');
+  return fingerprintOf({
+    call: said ?? '',
+    text: isReminder ? text.replace(/\d+/g, '') : text,
+    isFailure: false,
+  });
+}
+
+function toJsonText(args: unknown): string {
+  return typeof args === 'string' ? args : JSON.stringify(args ?? '');
+}
+
+/** An agent without tool calls writes its thoughts first, and then its action. Only the action counts, if there is one. */
+function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
+  const text = yield* shortened(
+    answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])),
+  );
+  return text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));
+}
+
+/** Joins texts. The middle of a long one is replaced by its CRC-32, in letters, which nothing takes for a clock or an id. */
+function* shortened(texts: readonly string[]): Steps<string> {
+  const text = texts.join('\n');
+  if (text.length <= SEARCHED_LENGTH) return text;
+  const middle = text.slice(SEARCHED_LENGTH / 2, -SEARCHED_LENGTH / 2);
+  let checksum = 0;
+  for (let from = 0; from < middle.length; from += HASH_STEP_LENGTH) {
+    checksum = crc32(middle.slice(from, from + HASH_STEP_LENGTH), checksum);
+    yield;
+  }
+  const letters = String(checksum).replace(/\d/g, (digit) => 'ghijklmnop'.charAt(Number(digit)));
+  return `${text.slice(0, SEARCHED_LENGTH / 2)} ${letters} ${text.slice(-SEARCHED_LENGTH / 2)}`;
 }
 
 // Hashes a user's first message. The hash identifies the conversation in stored quarantines, so its value must never

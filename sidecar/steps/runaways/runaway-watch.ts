@@ -94,7 +94,7 @@ export class RunawayWatch {
       return { kind: 'deny', denial: denyFor('PROVIDER_REFUSES', verdict.forMs, { policy, detail }) };
     if (verdict.rule === 'explosion')
       return { kind: 'hold', note: undefined, cause: { policy, detail }, waitedMs: 0 };
-    const note = toNote(verdict.calls, tool && toPlainName(tool));
+    const note = toNote(verdict, tool && toPlainName(tool));
     return verdict.act === 'note'
       ? { kind: 'note', note }
       : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
 import { type HashedCall, MAX_SUBJECTS, RunawayRules } from '../../../core/runaways/runaway-rules.ts';
-import { toSentences } from '../../../core/runaways/runaway-words.ts';
+import { toNote, toSentences } from '../../../core/runaways/runaway-words.ts';
+import { fingerprintOf } from '../../../sidecar/protocol/turns/fingerprint.ts';
 
 const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
 function turn(length: number, ...texts: string[]): HashedCall {
-  const news = texts.map((text) => ({ ...fingerprintOf([text]), call: 7, isFailure: false }));
+  const news = texts.map((text) => fingerprintOf({ call: 'look', text, isFailure: false }));
   return { ...CALL, turn: { length, news } };
 }
 
@@ -18,27 +18,6 @@ function acts(
 ): string {
   return calls.map((call) => rules.judge(call, nowMs, mayStop)?.act[0] ?? '.').join('');
 }
-
-describe('fingerprints', () => {
-  it.each([
-    ['at 10:41:07', 'at 9:02:59', 'result'],
-    ['on 2026-1-5', 'on 2027-11-30', 'result'],
-    ['took 1.5 s', 'took 12 s', 'result'],
-    ['took 40ms', 'took 7ms', 'result'],
-    ['job 123456789', 'job 987654321', 'result'],
-    ['job 12345678', 'job 87654321', 'shape'],
-    ['1.5 of 7', '2.5 of 7', 'shape'],
-    ['red', 'green', 'nothing'],
-    [`${'a'.repeat(600)}x`, `${'a'.repeat(600)}y`, 'nothing'],
-    ['a'.repeat(600), 'a'.repeat(601), 'shape'],
-  ])('case %#: two texts have the same result, the same shape or nothing in common', (a, b, common) => {
-    const [one, other] = [fingerprintOf([a]), fingerprintOf([b])];
-    expect([one.result === other.result, one.shape === other.shape]).toEqual([
-      common === 'result',
-      common !== 'nothing',
-    ]);
-  });
-});
 
 describe('nothing new', () => {
   const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
@@ -51,8 +30,24 @@ describe('nothing new', () => {
     expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
   });
 
-  it('counts a call half in which only numbers changed', () => {
-    expect(acts(range(17).map((length) => turn(length, `${length} %`)))).toBe('........nnnnnnnnh');
+  it('notes every 8th call whose result is only like earlier ones, and does no more', () => {
+    const failing = range(25).map((length) => turn(length, `${100 - length} failed`));
+    expect(acts(failing)).toBe('........n.......n.......n');
+  });
+
+  it('does not tell such an agent that it has nothing new', () => {
+    const rules = new RunawayRules();
+    const verdict = range(9)
+      .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
+      .at(-1);
+    expect(verdict?.rule === 'nothing_new' && toNote(verdict, 'test')).toBe(
+      'The last 8 calls had results much like earlier ones. If you expect that, go on; if not, do something else.',
+    );
+  });
+
+  it('counts from 0 after such a result', () => {
+    const failing = range(24).map((length) => turn(length, `${Math.ceil(length / 6)} failed`));
+    expect(acts(failing)).toMatch(/^[.n]+$/);
   });
 
   it('ends with one new result among known ones', () => {

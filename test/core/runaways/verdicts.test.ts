@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { NewItem } from '../../../core/runaways/conversation.ts';
-import { fingerprintOf } from '../../../core/runaways/fingerprint.ts';
 import { Ladder } from '../../../core/runaways/ladder.ts';
 import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import { type HashedCall, RunawayRules } from '../../../core/runaways/runaway-rules.ts';
@@ -12,7 +11,7 @@ const range = (length: number): number[] => Array.from({ length }, (_, at) => at
 
 /** It brings the same result each time, but for `change`. */
 function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
-  return { ...CALL, turn: { length, news: [{ result: 5, shape: 6, call: 7, isFailure: false, ...change }] } };
+  return { ...CALL, turn: { length, news: [{ same: 5, alike: 6, failure: 0, wording: 0, ...change }] } };
 }
 
 const by = (agent: number, call = CALL): HashedCall => ({
@@ -56,31 +55,18 @@ describe('a loop', () => {
   });
 
   it.each<[string, (at: number) => Partial<NewItem>, string]>([
-    ['the same failure', () => ({ isFailure: true }), '....nn'],
-    ['the same success', () => ({}), '......'],
-    ['other failures', (at) => ({ isFailure: true, result: 100 * at }), '......'],
-    ['successes that read as a failure did', (at) => ({ isFailure: at === 1 }), '......'],
-  ])('of ever other calls is one only with the same failure: %s', (_, change, letters) => {
-    const calls = range(6).map((at) => turn(at, { call: at, ...change(at) }));
+    ['the same failure in other words', (at) => ({ failure: 9, wording: at }), '....nn'],
+    ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
+    ['other failures', (at) => ({ failure: at, wording: at }), '......'],
+    ['no failure', (at) => ({ wording: at }), '......'],
+  ])('of ever other calls is one only with a reworded failure: %s', (_, change, letters) => {
+    const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
     expect(acts(new RunawayRules(), calls)).toBe(letters);
   });
 
-  it('counts a known result whole, also beside others of its shape', () => {
-    const calls = [5, 8, 9, 5, 5, 5].map((result, at) => turn(at + 1, { result }));
-    expect(acts(new RunawayRules(), calls)).toBe('.....n');
-  });
-});
-
-describe('a result', () => {
-  it.each([
-    ['at 9:02', 'at 9:03', true],
-    ['1,234,567 rows', '1,234,568 rows', true],
-    ['1234 5678 90', '1234 5678 91', false],
-    ['step 1. so', 'step 2. so', false],
-    ['at 1: go', 'at 2: go', false],
-    ['the 1_spec', 'the 2_spec', false],
-  ])('"%s" is the same as "%s": %s', (a, b, isSame) => {
-    expect(fingerprintOf([a]).result === fingerprintOf([b]).result).toBe(isSame);
+  it('finds a known result among others that are like it', () => {
+    const calls = [8, 5, 9, 5, 5, 5, 5].map((same, at) => turn(at + 1, { same }));
+    expect(acts(new RunawayRules(), calls)).toBe('......n');
   });
 });
 

@@ -28,21 +28,22 @@ describe.each([
     const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
       read({ args: { text: long(letter) } }, long(letter)),
     );
-    expect([again?.opening, again?.news[0]?.call]).toEqual([a?.opening, a?.news[0]?.call]);
+    expect([again?.opening, again?.news[0]?.same]).toEqual([a?.opening, a?.news[0]?.same]);
     expect(b?.opening).not.toBe(a?.opening);
-    expect(b?.news[0]?.call).not.toBe(a?.news[0]?.call);
+    expect(b?.news[0]?.same).not.toBe(a?.news[0]?.same);
   });
 
-  it('results differ by their ends and their length, as shorter ones do', () => {
-    const printOf = (result: string) => read({ result })?.news[0]?.result;
+  it('results differ by one letter anywhere, and not by a time near their end', () => {
+    const printOf = (result: string) => read({ result })?.news[0]?.same;
     expect(printOf(long('a'))).toEqual(expect.any(Number));
-    expect(printOf(long('b'))).toBe(printOf(long('a')));
+    expect(printOf(long('b'))).not.toBe(printOf(long('a')));
+    expect(printOf(long('a', ' 10:00:01'))).toBe(printOf(long('a', ' 10:00:02')));
     expect(printOf(long('a', 'x'))).not.toBe(printOf(long('a', 'y')));
     expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
   });
 
   it('results with equal ends differ by any difference in length', () => {
-    const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.result;
+    const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.same;
     expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
   });
 

@@ -15,18 +15,30 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
 
   it('adds its last result, whatever the id of its call', () => {
-    expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ isFailure: false }] });
+    expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ failure: 0 }] });
     expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
     expect(read([])?.news).toEqual([]);
   });
 
   it('distinguishes arguments, results, failures and tasks', () => {
     const [news] = read([POLL])?.news ?? [];
-    expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.call).not.toBe(news?.call);
-    expect(read([{ ...POLL, result: 'done' }])?.news[0]?.shape).not.toBe(news?.shape);
-    expect(read([{ ...POLL, result: 'Error: no', isFailure: true }])?.news[0]?.isFailure).toBe(true);
+    expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.same).not.toBe(news?.same);
+    expect(read([{ ...POLL, result: 'done' }])?.news[0]?.same).not.toBe(news?.same);
+    expect(read([{ ...POLL, result: 'Error: no', isFailure: true }])?.news[0]?.failure).toBeGreaterThan(0);
+    expect(read([{ ...POLL, result: 'fatal: no' }])?.news[0]?.failure).toBeGreaterThan(0);
     expect(read([POLL])?.opening).toBe(read([])?.opening);
     expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
+  });
+
+  it('takes a message together with what the model said, or with its action alone', () => {
+    const reply = (said: string) => {
+      const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
+      const answer =
+        api === 'gemini' ? { role: 'model', parts: [{ text: said }] } : { role: 'assistant', content: said };
+      return readTurn(toBody({ [field]: [task, answer, task] }), DIALECTS[api])?.news[0]?.same;
+    };
+    expect(reply('Is it red?')).not.toBe(reply('Is it big?'));
+    expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
   });
 
   it('takes a note at its end, and keeps all before it', () => {
@@ -91,6 +103,19 @@ it('a text in place of a history is its first message', () => {
   expect(opening('Go.')).not.toBe(opening('Stay.'));
 });
 
+it('a reminder beside a result is the same whatever its numbers, and whatever the model said', () => {
+  const newsOf = (text: string, tokens: number) => {
+    const messages = [
+      { role: 'assistant', content: text, tool_calls: [{ id: 'c', function: { name: 'look' } }] },
+      { role: 'tool', tool_call_id: 'c', content: 'nothing' },
+      { role: 'user', content: `<reminder>${tokens} tokens used</reminder>` },
+    ];
+    return readTurn(toBody({ messages }), chat)?.news;
+  };
+  expect(newsOf('I look.', 900)).toHaveLength(2);
+  expect(newsOf('I look.', 900)).toEqual(newsOf('Once more.', 1_000));
+});
+
 it('messages in one long template differ by what is filled in', () => {
   const shape = (question: string) => {
     const content = `${'Rules. '.repeat(200)}${question}${' Be brief.'.repeat(200)}`;
@@ -98,7 +123,7 @@ it('messages in one long template differ by what is filled in', () => {
       { role: 'assistant', content: 'Yes?' },
       { role: 'user', content },
     ];
-    return readTurn(toBody({ messages }), chat)?.news[0]?.shape;
+    return readTurn(toBody({ messages }), chat)?.news[0]?.same;
   };
   expect(shape('Why?')).not.toBe(shape('How?'));
 });

@@ -17,7 +17,10 @@ export const turns: TurnDialect = {
   piecesOf: ({ role, content }) => {
     const blocks = typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
     return role === 'assistant'
-      ? [{ kind: 'answer' }, ...blocks.filter(({ type }) => type === 'tool_use').map(toCall)]
+      ? [
+          { kind: 'answer', content: blocks.map(({ text }) => text) },
+          ...blocks.filter(({ type }) => type === 'tool_use').map(toCall),
+        ]
       : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },

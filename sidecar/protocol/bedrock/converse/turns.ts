@@ -1,12 +1,15 @@
 // The `TurnDialect` of converse: how to read its history.
 
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../json/json.ts';
-import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   piecesOf: ({ role, content }) =>
     role === 'assistant'
-      ? [{ kind: 'answer' }, ...mapsOf(content).flatMap(toCalls)]
+      ? [
+          { kind: 'answer', content: mapsOf(content).map(({ text }) => text) },
+          ...mapsOf(content).flatMap(toCalls),
+        ]
       : // Cache points move from call to call.
         mapsOf(content).flatMap((block) => (block.cachePoint === undefined ? ofCaller(block) : [])),
   // Some models require roles to alternate.
@@ -30,7 +33,5 @@ function ofCaller(block: JsonObject): ConversationPiece {
   const { toolResult: result } = block;
   if (!isMap(result)) return { kind: 'message', content: block.text ?? block, isOfUser: true };
   const content = mapsOf(result.content).map((part) => part.text ?? part);
-  // Only some models accept a status.
-  const isFailure = result.status === undefined ? readsAsFailure(content) : result.status === 'error';
-  return { kind: 'result', id: textOf(result.toolUseId), content, isFailure };
+  return { kind: 'result', id: textOf(result.toolUseId), content, isFailure: result.status === 'error' };
 }

@@ -16,7 +16,12 @@ import { fieldOf } from './tools/spelling.ts';
 /** The `TurnDialect` of generateContent: how to read its history. */
 export const turns: TurnDialect = {
   piecesOf: ({ role, parts }) =>
-    role === 'model' ? [{ kind: 'answer' }, ...mapsOf(parts).flatMap(toCalls)] : mapsOf(parts).map(ofCaller),
+    role === 'model'
+      ? [
+          { kind: 'answer', content: mapsOf(parts).map(({ text, thought }) => thought || text) },
+          ...mapsOf(parts).flatMap(toCalls),
+        ]
+      : mapsOf(parts).map(ofCaller),
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
 };
 
@@ -75,7 +80,10 @@ function toCalls(part: JsonObject): ConversationPiece[] {
 function ofCaller(part: JsonObject): ConversationPiece {
   const result = fieldOf(part, 'functionResponse');
   if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
-  const content = [JSON.stringify(result.response), result.parts];
+  // Clients wrap a tool's text in an object of one member, whose name they choose.
+  const [text, ...more] = Object.values(mapOf(result.response));
+  const isText = typeof text === 'string' && more.length === 0;
+  const content = [isText ? text : JSON.stringify(result.response), result.parts ?? []];
   return { kind: 'result', id: '', content, isFailure: Boolean(mapOf(result.response).error) };
 }
 

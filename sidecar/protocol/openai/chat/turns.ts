@@ -1,15 +1,15 @@
 // The `TurnDialect` of chat completions: how to read their history.
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
-import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   piecesOf: ({ role, content, tool_calls: calls, function_call: oldCall, tool_call_id: id }) => {
     if (role === undefined) return [];
     if (role === 'assistant')
-      return [{ kind: 'answer' }, ...mapsOf(oldCall ? [{ function: oldCall }] : calls).map(toCall)];
+      return [{ kind: 'answer', content }, ...mapsOf(oldCall ? [{ function: oldCall }] : calls).map(toCall)];
     return role === 'tool' || role === 'function'
-      ? [{ kind: 'result', id: textOf(id), content, isFailure: readsAsFailure(content) }]
+      ? [{ kind: 'result', id: textOf(id), content }]
       : [{ kind: 'message', content, isOfUser: role === 'user' }];
   },
   // Some compatible servers reject a user message that follows a tool message or another user message.

@@ -12,7 +12,7 @@ import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
-import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
 import { readImageUsage } from '../images/image-usage.ts';
 import { readTokenUsage } from '../token-usage.ts';
@@ -31,13 +31,14 @@ function toPiece(item: JsonObject): ConversationPiece {
   const { role, content, output } = item;
   const type = textOf(item.type);
   const id = textOf(item.call_id ?? item.id);
-  if (type.endsWith('_output'))
-    return { kind: 'result', id, content: output, isFailure: readsAsFailure(output) };
+  if (type.endsWith('_output')) return { kind: 'result', id, content: output };
   if (type.endsWith('_call')) {
     const args = [item.arguments, item.input, item.action, item.actions, item.operation];
     return { kind: 'call', id, tool: textOf(item.name) || type, args };
   }
-  if (role === 'assistant' || type === 'reasoning' || type === 'item_reference') return { kind: 'answer' };
+  if (role === 'assistant') return { kind: 'answer', content };
+  if (type === 'reasoning' || type === 'item_reference')
+    return { kind: 'answer', content: type === 'reasoning' ? '' : id };
   return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
 }
 
