@@ -122,7 +122,7 @@ describe('a sidecar that stops', () => {
     await start({ grace: 30_000 });
     const streams = [await openStream(), await openStream()];
     const slow = open();
-    const request = requestOf(CHAT, JSON.stringify(chatBody()));
+    const request = requestOf(CHAT, JSON.stringify(chatBody({})));
     await slow.send(request.slice(0, -1));
     await untilOpen(governed, 3);
 
