@@ -3,6 +3,9 @@
 import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
+/** The text in place of content that only referred to removed tools. */
+export const NO_TOOL = 'No such tool is available.';
+
 /** Returns the tool itself, a restricted version of it, or undefined to remove it. */
 export type Narrow = (tool: JsonObject) => JsonObject | undefined;
 
@@ -31,6 +34,41 @@ export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): J
   const kept = narrowAll(tools, narrow);
   if (isSame(tools, kept)) return group;
   return kept.length === 0 ? undefined : { ...group, [field]: kept };
+}
+
+/** The fields on the way from a message or a tool to a reference. None of them holds the arguments of a call. */
+const HOLDERS = [
+  'content',
+  'tool_references',
+  'tool_changes',
+  'url_sources',
+  'client_tool_results',
+  'server_tool_results',
+  'tools',
+];
+
+/**
+ * Removes the references to removed tools from a message or a tool, because APIs reject them. They also reject empty
+ * content, so that gets the block `standIn`.
+ */
+export function withoutReferences(
+  holder: JsonObject,
+  isGone: (item: JsonObject) => boolean,
+  standIn: JsonObject,
+): JsonObject {
+  const narrow: Narrow = (item) => (isGone(item) ? undefined : withoutReferences(item, isGone, standIn));
+  let edited = holder;
+  for (const field of HOLDERS) {
+    const given = holder[field];
+    const kept = Array.isArray(given) ? narrowAll(given, narrow) : isMap(given) && narrow(given);
+    if (!kept || isSame(given, kept)) continue;
+    const { cache_control } = mapOf(listOf(given).at(-1));
+    edited = {
+      ...edited,
+      [field]: field === 'content' && isSame(kept, []) ? [{ ...standIn, cache_control }] : kept,
+    };
+  }
+  return edited;
 }
 
 /** The cache mark of a removed item moves to the last item before it that can have one: a deferred tool cannot. */

@@ -1,6 +1,7 @@
 // Remembers withheld tool calls, so that later requests can restore them in the history.
 
 import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../protocol/json/json.ts';
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type {
@@ -111,11 +112,14 @@ export class WithheldMemory implements WithheldCalls {
   }
 }
 
-/** A call without an id counts as the last part. */
+/** The last part, if none is like the call. */
 function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
-  return parts.findLastIndex(
-    ({ id, call_id }) => (call.id === undefined || id === call.id) && call_id === call.call_id,
+  const position = parts.findLastIndex((part) =>
+    (call.id ?? call.call_id)
+      ? part.id === call.id && part.call_id === call.call_id
+      : isDeepStrictEqual(part, call),
   );
+  return position < 0 ? parts.length - 1 : position;
 }
 
 function isWithheldCall(value: unknown): value is WithheldCall {

@@ -9,7 +9,8 @@ import { MessageRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'anthropic/messages',
-  marker: toMarker(/tool_use"/),
+  // The ends of "tool_use" and "partial_json". With one prefix, the search is faster than for the whole words.
+  marker: toMarker(/l_(?:use|json)"/),
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new MessageReader(providerCalls),

@@ -1,17 +1,16 @@
 // Restores withheld calls and their error results in the messages of a request.
 
-import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { hasNotice } from '../../../tool-calls/notice.ts';
+import { isMap, type JsonObject, listOf, mapOf, textOf } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
-import type {
-  Continuation,
-  ModelAnswer,
-  WithheldCall,
-  WithheldCalls,
-} from '../../../tool-calls/tool-dialect.ts';
+import { type MessageForms, restoreMessages } from '../../../tool-calls/restored-messages.ts';
+import type { Continuation, ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 
-const FORMS = { isCall: ({ type }: JsonObject) => type === 'tool_use', signatureOf };
+const FORMS: MessageForms = {
+  isCall: ({ type }) => type === 'tool_use',
+  isResult: ({ type }) => type === 'tool_result',
+  toBlock: (part) => part,
+  signatureOf,
+};
 
 export function signatureOf(block: JsonObject): string {
   return textOf(block.type === 'redacted_thinking' ? block.data : block.signature);
@@ -22,53 +21,11 @@ export function toResult(call: JsonObject, error: string): JsonObject {
 }
 
 export function toStored(call: JsonObject, { parts }: ModelAnswer): JsonObject {
-  return parts.some(isThinking) ? call : { ...call, input: {} };
+  return parts.some(signatureOf) ? call : { ...call, input: {} };
 }
 
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
-  const given = request.get('messages');
-  if (!Array.isArray(given) || !given.every(isMap)) return;
-  const messages: JsonObject[] = [];
-  let owed: readonly WithheldCall[] = [];
-  const addResults = (message: JsonObject = { role: 'user' }): void => {
-    if (owed.length > 0)
-      messages.push({ ...message, content: withResults(blocksOf(message), owed, isResult) });
-    owed = [];
-  };
-  for (const message of given) {
-    if (message.role === 'user' && owed.length > 0) addResults(message);
-    else
-      for (const [restored, calls] of restoreMessage(message, withheld)) {
-        addResults();
-        messages.push(restored);
-        owed = calls;
-      }
-  }
-  addResults();
-  request.set('messages', messages);
-}
-
-function restoreMessage(
-  message: JsonObject,
-  withheld: WithheldCalls,
-): [JsonObject, readonly WithheldCall[]][] {
-  if (message.role !== 'assistant') return [[message, []]];
-  const answers = restoreAnswers(blocksOf(message), withheld, FORMS);
-  if (answers === undefined) return [[withOneThinking(message), []]];
-  return answers.map((answer) => [{ ...message, content: answer.parts }, answer.withheld]);
-}
-
-/**
- * One message must not contain the thinking of two answers. After a notice whose call is no longer stored, keeps only
- * the later thinking.
- */
-function withOneThinking(message: JsonObject): JsonObject {
-  const blocks = blocksOf(message);
-  const lastThinking = blocks.findLastIndex(isThinking);
-  const at = blocks.findLastIndex(({ text }, index) => index < lastThinking && hasNotice(textOf(text)));
-  if (at < 0) return message;
-  const rest = blocks.filter((block) => !isThinking(block));
-  return { ...message, content: [...blocks.slice(at).filter(isThinking), ...rest] };
+  restoreMessages(request, withheld, FORMS);
 }
 
 export function resume(request: RequestDocument, { answerId, results }: Continuation): void {
@@ -84,9 +41,9 @@ export function askAgain(
 ): void {
   if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
   // A forced tool would be chosen again.
-  const { type, disable_parallel_tool_use } = mapOf(request.get('tool_choice'));
-  if (type === 'tool' || type === 'any')
-    request.set('tool_choice', { type: 'auto', disable_parallel_tool_use });
+  const choice = mapOf(request.get('tool_choice'));
+  if (choice.type === 'tool' || choice.type === 'any')
+    request.set('tool_choice', { ...choice, type: 'auto', name: undefined });
   if (isMap(request.get('thread'))) {
     request.set('messages', []);
     resume(request, { answerId: id, results });
@@ -99,16 +56,4 @@ export function askAgain(
     { role: 'assistant', content },
     { role: 'user', content: results },
   ]);
-}
-
-function blocksOf({ content }: JsonObject): JsonObject[] {
-  return typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
-}
-
-function isThinking(block: JsonObject): boolean {
-  return signatureOf(block) !== '';
-}
-
-function isResult({ type }: JsonObject): boolean {
-  return type === 'tool_result';
 }

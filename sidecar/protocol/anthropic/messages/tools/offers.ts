@@ -1,14 +1,51 @@
 // Filters the tools and MCP servers that a messages request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { NO_TOOL, narrowTools, withoutReferences } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { RUN_BY_CALLER } from '../request.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
+  const offered = mapsOf(request.get('tools'));
+  const isNoChoiceLeft = narrowOffers(request, keeps);
+  const left = new Set(mapsOf(request.get('tools')).map(idOf));
+  const removed = new Set(offered.map(idOf).filter((id) => !left.has(id)));
+  if (removed.size > 0) mendRest(request, removed);
+  return isNoChoiceLeft;
+}
+
+/** What a tool, a server's tool set and a reference to either have in common. */
+function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): string {
+  const server = textOf(server_name ?? mcp_server_name);
+  return server === '' ? textOf(tool_name ?? name) : `server ${server}`;
+}
+
+function mendRest(request: RequestDocument, removed: ReadonlySet<string>): void {
+  const isGone = ({ tool, ...block }: JsonObject): boolean =>
+    isMap(tool) ? isGone(tool) : textOf(block.type).endsWith('_reference') && removed.has(idOf(block));
+  for (const field of request.includes('_reference"') ? ['tools', 'messages'] : []) {
+    const items = request.get(field);
+    if (Array.isArray(items))
+      request.set(
+        field,
+        items.map((item) =>
+          isMap(item) ? withoutReferences(item, isGone, { type: 'text', text: NO_TOOL }) : item,
+        ),
+      );
+  }
+  // The API rejects a list in which every tool is deferred, and no tool would be left to search it.
+  const tools = mapsOf(request.get('tools'));
+  if (tools.length > 0 && tools.every(({ defer_loading }) => defer_loading))
+    request.set(
+      'tools',
+      tools.map((tool) => ({ ...tool, defer_loading: undefined })),
+    );
+}
+
+function narrowOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const keepsServer = (server: unknown): boolean =>
     keeps({ names: namesOfRemoteServer(textOf(server)), isRunByProvider: true }, false);
   const servers = mapsOf(request.get('mcp_servers'));
@@ -34,7 +71,7 @@ function narrowToolset(toolset: JsonObject, keeps: OfferFilter): JsonObject {
   const disabled = Object.keys(configs)
     .filter((name) => mapOf(configs[name]).enabled !== false)
     .filter((name) => !keeps({ names: namesOfTool(name, server), isRunByProvider: true }, false))
-    .map((name) => [name, { enabled: false }]);
+    .map((name) => [name, { ...mapOf(configs[name]), enabled: false }]);
   return disabled.length === 0
     ? toolset
     : { ...toolset, configs: { ...configs, ...Object.fromEntries(disabled) } };

@@ -1,25 +1,14 @@
 // Finds the tool calls in a message: blocks of type tool_use, which are complete at their content_block_stop.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import {
-  type JsonObject,
-  mapOf,
-  mapsOf,
-  numberOf,
-  parseExactly,
-  textOf,
-  toArguments,
-} from '../../../json/json.ts';
+import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { Blocks } from '../../../tool-calls/blocks.ts';
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-/** `input` is the JSON text of the block's deltas. */
-type Block = { readonly part: Record<string, unknown>; input: string };
-
 export class MessageReader implements ToolCallReader {
   readonly #providerCalls: ProviderCalls | undefined;
-  readonly #blocks = new Map<number, Block>();
-  readonly #openCalls = new Set<number>();
+  readonly #blocks = new Blocks((part) => part);
   #id = '';
   #stopReason: unknown;
   #container: unknown;
@@ -29,40 +18,39 @@ export class MessageReader implements ToolCallReader {
   }
 
   get isInCall(): boolean {
-    return this.#openCalls.size > 0;
+    return this.#blocks.calls.all.length > 0;
   }
 
   get answer(): ModelAnswer {
-    const parts = Array.from(this.#blocks.values(), ({ part }) => part);
     return {
       id: this.#id,
-      parts,
+      parts: this.#blocks.parts,
       container: textOf(mapOf(this.#container).id),
       canContinue: this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn',
     };
   }
 
   read(event: JsonObject): ToolCall[] {
-    const index = numberOf(event.index);
+    const { index } = event;
     switch (event.type) {
       case 'content_block_start':
-        return this.#start(index, mapOf(event.content_block));
+        return this.#start(index, mapOf(event.content_block), event);
       case 'content_block_delta':
-        this.#add(index, mapOf(event.delta));
-        return [];
+        return this.#add(index, mapOf(event.delta), event);
       case 'content_block_stop':
-        return this.#stop(index);
+        return this.#blocks.stop(index, event);
       case 'message_delta':
         return this.#readMessage({ ...mapOf(event.delta), usage: event.usage });
       case 'message_start':
         return this.#readMessage(mapOf(event.message));
       default:
+        if (typeof index === 'number') this.#blocks.claim(index, event);
         return this.#readMessage(event);
     }
   }
 
   end(): ToolCall[] {
-    return [...this.#openCalls].flatMap((index) => this.#stop(index));
+    return this.#blocks.end();
   }
 
   /** Calls that the model's own code makes arrive complete in message_start. */
@@ -73,38 +61,31 @@ export class MessageReader implements ToolCallReader {
     const used = mapOf(mapOf(usage).server_tool_use);
     this.#providerCalls?.report('web_search', used.web_search_requests);
     this.#providerCalls?.report('web_fetch', used.web_fetch_requests);
-    return mapsOf(content).flatMap((block, index) => [...this.#start(index, block), ...this.#stop(index)]);
+    return mapsOf(content).flatMap((block, index) => [
+      ...this.#start(index, block, block),
+      ...this.#blocks.stop(index),
+    ]);
   }
 
-  /** Starts a block. Returns any call that was left open at the same index. */
-  #start(index: number, block: JsonObject): ToolCall[] {
-    const unfinished = this.#stop(index);
+  #start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
     const name = textOf(block.name);
-    this.#blocks.set(index, { part: { ...block }, input: '' });
-    if (block.type === 'tool_use') this.#openCalls.add(index);
     if (block.type === 'server_tool_use') this.#providerCalls?.see(namesOfProviderTool(name));
     if (block.type === 'mcp_tool_use')
       this.#providerCalls?.see([...namesOfTool(name, textOf(block.server_name)), 'remote_mcp']);
-    return unfinished;
+    const runner = textOf(block.type).endsWith('_tool_use') ? 'provider' : undefined;
+    return this.#blocks.start(index, { ...block }, piece, block.type === 'tool_use' ? 'agent' : runner);
   }
 
-  #add(index: number, delta: JsonObject): void {
-    const block = this.#blocks.get(index);
-    if (block === undefined) return;
-    const { part } = block;
-    if (delta.type === 'input_json_delta') block.input += textOf(delta.partial_json);
-    else if (delta.type === 'citations_delta') part.citations = [...mapsOf(part.citations), delta.citation];
+  #add(index: unknown, { type, ...delta }: JsonObject, event: JsonObject): ToolCall[] {
+    if (delta.partial_json !== undefined)
+      return this.#blocks.addInput(index, textOf(delta.partial_json), event);
+    const part = this.#blocks.at(index);
+    if (this.#blocks.claim(index, event) || part === undefined) return [];
+    if (type === 'citations_delta') part.citations = [...mapsOf(part.citations), delta.citation];
+    else if (type === 'signature_delta' || type === 'compaction_delta') Object.assign(part, delta);
     else
       for (const [field, text] of Object.entries(delta))
-        if (field !== 'type' && typeof text === 'string') part[field] = textOf(part[field]) + text;
-  }
-
-  #stop(index: number): ToolCall[] {
-    const block = this.#blocks.get(index);
-    if (block === undefined) return [];
-    const { part, input } = block;
-    if (input !== '') part.input = mapOf(parseExactly(input));
-    if (!this.#openCalls.delete(index)) return [];
-    return [{ part, index, names: namesOfTool(textOf(part.name)), args: toArguments(input || part.input) }];
+        if (typeof text === 'string') part[field] = textOf(part[field]) + text;
+    return [];
   }
 }

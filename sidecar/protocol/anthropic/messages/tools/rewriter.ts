@@ -1,11 +1,9 @@
 // Rewrites a message, replacing each withheld call with a text block.
 
 import { type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
-import type { ToolNotice } from '../../../tool-calls/notice.ts';
+import { type Texts, textsOf } from '../../../tool-calls/open-calls.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-
-type NoticesByIndex = ReadonlyMap<number, ToolNotice | undefined>;
 
 export class MessageRewriter implements AnswerRewriter {
   readonly #numbers = new PartNumbers();
@@ -22,12 +20,12 @@ export class MessageRewriter implements AnswerRewriter {
   }
 
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const byIndex = new Map(Array.from(notices, ([{ index }, notice]) => [index, notice]));
+    const texts = textsOf(notices);
     return events.flatMap((event) => {
-      if (typeof event.index === 'number') return this.#rewriteBlock(event, byIndex);
-      if (event.type === 'message_start') return this.#start(event, byIndex);
+      if (typeof event.index === 'number' || texts.has(event)) return this.#rewriteBlock(event, texts);
+      if (event.type === 'message_start') return this.#start(event, texts);
       if (Array.isArray(event.content))
-        this.#content.push(...this.#blocksOf(event, byIndex).map(([, block]) => block));
+        this.#content.push(...this.#blocksOf(event, texts).map(([, block]) => block));
       else if (event.type !== 'message_delta' && event.type !== 'message_stop') return [event];
       this.#closing.push(event);
       return [];
@@ -52,9 +50,9 @@ export class MessageRewriter implements AnswerRewriter {
     });
   }
 
-  #start(event: JsonObject, notices: NoticesByIndex): JsonObject[] {
+  #start(event: JsonObject, texts: Texts): JsonObject[] {
     const message = mapOf(event.message);
-    const blocks = this.#blocksOf(message, notices).flatMap(([index, block]) => toEvents(index, block));
+    const blocks = this.#blocksOf(message, texts).flatMap(([index, block]) => toEvents(index, block));
     const { stop_reason, container, usage } = message;
     // A message that is complete in message_start has no message_delta.
     if (typeof stop_reason === 'string')
@@ -66,22 +64,24 @@ export class MessageRewriter implements AnswerRewriter {
   }
 
   /** The blocks of a message, each with the index that the agent sees. */
-  #blocksOf(message: JsonObject, notices: NoticesByIndex): [number, JsonObject][] {
-    return mapsOf(message.content).flatMap((block, index) =>
-      notices.has(index) ? this.#replace(index, notices.get(index)) : [[this.#numbers.of(index), block]],
-    );
+  #blocksOf(message: JsonObject, texts: Texts): [number, JsonObject][] {
+    return mapsOf(message.content).flatMap((block, index) => {
+      const text = texts.get(block);
+      return text === undefined ? [[this.#numbers.of(index), block]] : this.#replace(index, text);
+    });
   }
 
-  #replace(index: number, notice: ToolNotice | undefined): [number, JsonObject][] {
-    if (notice !== undefined) return [[this.#numbers.of(index), { type: 'text', text: notice.text }]];
+  #replace(index: number, text: string): [number, JsonObject][] {
+    if (text !== '') return [[this.#numbers.of(index), { type: 'text', text }]];
     this.#numbers.leaveOut(index);
     return [];
   }
 
-  #rewriteBlock(event: JsonObject, notices: NoticesByIndex): JsonObject[] {
+  #rewriteBlock(event: JsonObject, texts: Texts): JsonObject[] {
     const given = numberOf(event.index);
-    if (notices.has(given)) {
-      const replaced = event.type === 'content_block_start' ? this.#replace(given, notices.get(given)) : [];
+    const text = texts.get(event);
+    if (text !== undefined) {
+      const replaced = event.type === 'content_block_start' ? this.#replace(given, text) : [];
       return replaced.flatMap(([index, block]) => toEvents(index, block));
     }
     const index = this.#numbers.of(given);

@@ -2,6 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { NO_TOOL, withoutReferences } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -19,14 +20,25 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const config = mapOf(request.get('toolConfig'));
   const choice = mapOf(config.toolChoice);
   const offered = mapsOf(config.tools);
-  const tools = offered.filter((tool) => {
+  const removed = new Set<unknown>();
+  const kept = offered.filter((tool) => {
     if (!isTool(tool)) return true;
     const isRunByProvider = isMap(tool.systemTool);
     const name = textOf(mapOf(tool.systemTool ?? tool.toolSpec).name);
     const names = isRunByProvider ? namesOfProviderTool(name) : namesOfTool(name);
-    return keeps({ names, isRunByProvider }, mapOf(choice.tool).name === name);
+    if (!keeps({ names, isRunByProvider }, mapOf(choice.tool).name === name)) removed.add(name);
+    return !removed.has(name);
   });
-  if (tools.length === offered.length) return false;
+  if (removed.size === 0) return false;
+  const isGone = ({ toolAddition, toolRemoval }: JsonObject): boolean =>
+    removed.has(mapOf(mapOf(toolAddition ?? toolRemoval).tool).name);
+  if (request.includes('"toolAddition"') || request.includes('"toolRemoval"'))
+    request.set(
+      'messages',
+      mapsOf(request.get('messages')).map((message) => withoutReferences(message, isGone, { text: NO_TOOL })),
+    );
+  // A cache point must follow something to cache.
+  const tools = kept.filter(({ cachePoint }, at) => !cachePoint || isTool(kept[at - 1] ?? {}));
   if (tools.some(isTool)) {
     request.set('toolConfig', { ...config, tools });
     return false;
@@ -34,7 +46,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const hasCalls = mapsOf(request.get('messages')).some(({ content }) =>
     mapsOf(content).some(({ toolUse }) => isMap(toolUse)),
   );
-  request.set('toolConfig', hasCalls ? { tools: [STAND_IN] } : undefined);
+  request.set('toolConfig', hasCalls ? { ...config, tools: [STAND_IN], toolChoice: undefined } : undefined);
   return isMap(choice.any);
 }
 

@@ -1,24 +1,13 @@
 // Finds the tool calls in an answer of converse: `toolUse` blocks, which are complete at their contentBlockStop.
 
-import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import {
-  isMap,
-  type JsonObject,
-  mapOf,
-  mapsOf,
-  numberOf,
-  parseExactly,
-  textOf,
-  toArguments,
-} from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { Blocks } from '../../../tool-calls/blocks.ts';
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
 export class ConverseReader implements ToolCallReader {
   readonly #providerCalls: ProviderCalls | undefined;
-  readonly #parts = new Map<number, JsonObject>();
-  /** The JSON text so far of each call that is not complete. */
-  readonly #inputs = new Map<number, string>();
+  readonly #blocks = new Blocks(({ toolUse }) => mapOf(toolUse));
   #stopReason: unknown;
   /** The answer has a block that is not assembled, such as an image or the result of a provider's tool. */
   #lacksPart = false;
@@ -28,61 +17,63 @@ export class ConverseReader implements ToolCallReader {
   }
 
   get isInCall(): boolean {
-    return this.#inputs.size > 0;
+    return this.#blocks.calls.all.length > 0;
   }
 
   get answer(): ModelAnswer {
     const hasStopped = this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn';
-    return { id: '', parts: [...this.#parts.values()], canContinue: hasStopped && !this.#lacksPart };
+    return {
+      id: '',
+      parts: this.#blocks.parts.map(withCitations),
+      canContinue: hasStopped && !this.#lacksPart,
+    };
   }
 
   read(event: JsonObject): ToolCall[] {
     const { contentBlockStart: start, contentBlockDelta: delta, contentBlockStop: stop } = event;
-    if (isMap(start)) return this.#start(numberOf(start.contentBlockIndex), mapOf(start.start));
-    if (isMap(stop)) return this.#stop(numberOf(stop.contentBlockIndex));
-    if (isMap(delta)) this.#add(numberOf(delta.contentBlockIndex), mapOf(delta.delta));
+    if (isMap(start)) return this.#start(start.contentBlockIndex, mapOf(start.start), event);
+    if (isMap(delta)) return this.#add(delta.contentBlockIndex, mapOf(delta.delta), event);
+    if (isMap(stop)) return this.#blocks.stop(stop.contentBlockIndex, event);
     this.#stopReason = mapOf(event.messageStop ?? event).stopReason ?? this.#stopReason;
     return blocksOfAnswer(event).flatMap((block, index) => [
-      ...this.#start(index, block),
-      ...this.#stop(index),
+      ...this.#start(index, block, block),
+      ...this.#blocks.stop(index),
     ]);
   }
 
   end(): ToolCall[] {
-    return [...this.#inputs.keys()].flatMap((index) => this.#stop(index));
+    return this.#blocks.end();
   }
 
-  /** Starts a block. Returns any call that was left open at the same index. */
-  #start(index: number, block: JsonObject): ToolCall[] {
-    const unfinished = this.#stop(index);
+  #start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
     const { toolUse } = block;
-    this.#parts.set(index, isMap(toolUse) ? { ...block, id: toolUse.toolUseId } : block);
-    if (!isMap(toolUse)) return unfinished;
-    if (toolUse.type === 'server_tool_use')
-      this.#providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));
-    else this.#inputs.set(index, '');
-    return unfinished;
+    if (!isMap(toolUse)) return this.#blocks.start(index, { ...block }, piece);
+    const runner = toolUse.type === 'server_tool_use' ? 'provider' : 'agent';
+    if (runner === 'provider') this.#providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));
+    return this.#blocks.start(
+      index,
+      { ...block, toolUse: { ...toolUse }, id: toolUse.toolUseId },
+      piece,
+      runner,
+    );
   }
 
-  #add(index: number, { text, toolUse, reasoningContent, citation }: JsonObject): void {
-    const part = this.#parts.get(index) ?? {};
-    const input = this.#inputs.get(index);
-    if (input !== undefined) this.#inputs.set(index, input + textOf(mapOf(toolUse).input));
-    else if (typeof text === 'string') this.#parts.set(index, { text: textOf(part.text) + text });
-    else if (isMap(reasoningContent)) this.#parts.set(index, withReasoning(part, reasoningContent));
-    else this.#lacksPart ||= citation === undefined;
-  }
-
-  #stop(index: number): ToolCall[] {
-    const input = this.#inputs.get(index);
-    if (input === undefined) return [];
-    this.#inputs.delete(index);
-    const started = this.#parts.get(index) ?? {};
-    const toolUse = mapOf(started.toolUse);
-    const parsed = input === '' ? (toolUse.input ?? {}) : mapOf(parseExactly(input));
-    const part = { ...started, toolUse: { ...toolUse, input: parsed } };
-    this.#parts.set(index, part);
-    return [{ part, index, names: namesOfTool(textOf(toolUse.name)), args: toArguments(input || parsed) }];
+  #add(
+    index: unknown,
+    { text, toolUse, reasoningContent, citation }: JsonObject,
+    event: JsonObject,
+  ): ToolCall[] {
+    if (toolUse !== undefined) return this.#blocks.addInput(index, textOf(mapOf(toolUse).input), event);
+    if (this.#blocks.claim(index, event)) return [];
+    // Text and reasoning have no event that starts them.
+    const known = this.#blocks.at(index);
+    const part = known && !known.toolUse ? known : {};
+    if (typeof text === 'string') part.text = textOf(part.text) + text;
+    else if (isMap(reasoningContent))
+      part.reasoningContent = addReasoning(mapOf(part.reasoningContent), reasoningContent);
+    else if (isMap(citation)) part.citations = [...listOf(part.citations), citation];
+    else this.#lacksPart = true;
+    return part === known ? [] : this.#blocks.start(index, part, event);
   }
 }
 
@@ -91,13 +82,22 @@ export function blocksOfAnswer({ output }: JsonObject): JsonObject[] {
   return mapsOf(mapOf(mapOf(output).message).content);
 }
 
-function withReasoning(part: JsonObject, { text, signature, redactedContent }: JsonObject): JsonObject {
-  if (redactedContent !== undefined) return { reasoningContent: { redactedContent } };
-  const known = mapOf(mapOf(part.reasoningContent).reasoningText);
-  const signed = textOf(known.signature) + textOf(signature);
-  const reasoningText = {
-    text: textOf(known.text) + textOf(text),
-    ...(signed !== '' && { signature: signed }),
-  };
-  return { reasoningContent: { reasoningText } };
+function addReasoning(known: JsonObject, { text, signature, redactedContent }: JsonObject): JsonObject {
+  if (redactedContent !== undefined) {
+    const pieces = [known.redactedContent, redactedContent].map((each) =>
+      Buffer.from(textOf(each), 'base64'),
+    );
+    return {
+      redactedContent: known.redactedContent ? Buffer.concat(pieces).toString('base64') : redactedContent,
+    };
+  }
+  const before = mapOf(known.reasoningText);
+  const signed = textOf(before.signature) + textOf(signature);
+  return { reasoningText: { text: textOf(before.text) + textOf(text), signature: signed || undefined } };
+}
+
+/** A streamed text with citations is a block of another kind in a request. */
+function withCitations(part: JsonObject): JsonObject {
+  const { text, citations } = part;
+  return citations === undefined ? part : { citationsContent: { content: [{ text }], citations } };
 }

@@ -1,12 +1,10 @@
 // Rewrites an answer of converse, replacing each withheld call with a text block.
 
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
+import { type Texts, textsOf, withTexts } from '../../../tool-calls/open-calls.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { blocksOfAnswer } from './reader.ts';
-
-/** The text in place of each withheld block; undefined if it is removed without one. */
-type Texts = ReadonlyMap<number, string | undefined>;
 
 const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];
 
@@ -18,7 +16,7 @@ export class ConverseRewriter implements AnswerRewriter {
   #closing: JsonObject[] = [];
 
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts: Texts = new Map(Array.from(notices, ([call, notice]) => [call.index, notice?.text]));
+    const texts = textsOf(notices);
     return events.flatMap((event) => {
       const type = BLOCK_EVENTS.find((each) => isMap(event[each]));
       if (type !== undefined) return this.#rewriteBlock(event, type, texts);
@@ -50,13 +48,13 @@ export class ConverseRewriter implements AnswerRewriter {
   #rewriteBlock(event: JsonObject, type: string, texts: Texts): JsonObject[] {
     const payload = mapOf(event[type]);
     const given = numberOf(payload.contentBlockIndex);
-    if (!texts.has(given)) {
+    const text = texts.get(event);
+    if (text === undefined) {
       const contentBlockIndex = this.#numbers.of(given);
       return [contentBlockIndex === given ? event : { [type]: { ...payload, contentBlockIndex } }];
     }
     if (type !== 'contentBlockStart') return [];
-    const text = texts.get(given);
-    if (text === undefined) {
+    if (text === '') {
       this.#numbers.leaveOut(given);
       return [];
     }
@@ -67,12 +65,4 @@ export class ConverseRewriter implements AnswerRewriter {
       { contentBlockStop: { contentBlockIndex } },
     ];
   }
-}
-
-function withTexts(blocks: readonly JsonObject[], texts: Texts): JsonObject[] {
-  return blocks.flatMap((block, index) => {
-    const text = texts.get(index);
-    if (text !== undefined) return [{ text }];
-    return texts.has(index) ? [] : [block];
-  });
 }

@@ -8,7 +8,11 @@ import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-cal
 import { callingOf, setCalling } from './offers.ts';
 import { fieldOf } from './spelling.ts';
 
-const FORMS = { isCall: (part: JsonObject) => isMap(fieldOf(part, 'functionCall')), signatureOf: () => '' };
+/** A history may have a call in the pieces in which it was streamed. The first has its name. */
+const FORMS = {
+  isCall: (part: JsonObject) => 'name' in mapOf(fieldOf(part, 'functionCall')),
+  signatureOf: () => '',
+};
 
 /** The placeholder that Google documents for a call without a signature. */
 const NO_SIGNATURE = 'skip_thought_signature_validator';
@@ -29,7 +33,8 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   let owed: readonly WithheldCall[] = [];
   const addResults = (turn: readonly JsonObject[]): void => {
     const own = turn.filter((content) => owed.length > 0 && mapsOf(content.parts).some(isResult));
-    if (owed.length > 0) contents.push({ role: 'user', parts: withResults(partsOf(own), owed, isResult) });
+    if (owed.length > 0)
+      contents.push({ role: 'user', ...own[0], parts: withResults(partsOf(own), owed, isResult) });
     const taken = new Set(own);
     for (const content of turn) if (!taken.has(content)) contents.push(content);
     owed = [];
@@ -39,7 +44,7 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
     if (answers === undefined) addResults(withSignature(turn, withheld));
     for (const answer of answers ?? []) {
       addResults([]);
-      contents.push({ role: 'model', parts: answer.parts });
+      contents.push({ ...turn[0], parts: answer.parts });
       owed = answer.withheld;
     }
   }
@@ -70,7 +75,7 @@ function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCal
   if (first === undefined || isSigned(first)) return turn;
   if (!hasUnmarked && !parts.some(({ text }) => hasNotice(textOf(text)))) return turn;
   return [
-    { role: 'model', parts: parts.with(parts.indexOf(first), { ...first, thoughtSignature: NO_SIGNATURE }) },
+    { ...turn[0], parts: parts.with(parts.indexOf(first), { ...first, thoughtSignature: NO_SIGNATURE }) },
   ];
 }
 
@@ -87,8 +92,7 @@ export function askAgain(
   request.set('contents', [...contents, { role: 'model', parts }, { role: 'user', parts: results }]);
   // A forced tool would be chosen again.
   const { mode, allowedFunctionNames } = callingOf(request);
-  if (mode === 'ANY')
-    setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO', allowedFunctionNames });
+  if (mode === 'ANY') setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO' });
 }
 
 function isSigned(part: JsonObject): boolean {

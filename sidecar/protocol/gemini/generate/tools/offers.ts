@@ -2,29 +2,34 @@
 // provider tool.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
 
-/** The functionCallingConfig of a request, normalized to one spelling. */
+/** The functionCallingConfig of a request, with the fields that tool rules edit in one spelling. */
 export function callingOf(request: RequestDocument): JsonObject {
   const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
   return {
-    mode: textOf(calling.mode).toUpperCase(),
+    ...calling,
+    mode: typeof calling.mode === 'string' ? calling.mode.toUpperCase() : calling.mode,
+    allowed_function_names: undefined,
     allowedFunctionNames: fieldOf(calling, 'allowedFunctionNames'),
   };
 }
 
-export function setCalling(request: RequestDocument, functionCallingConfig: JsonObject): void {
+/** Changes these fields of the functionCallingConfig. Undefined removes it. */
+export function setCalling(request: RequestDocument, fields: JsonObject | undefined): void {
   const name = nameIn(request, 'toolConfig');
-  request.set(name, {
-    ...mapOf(request.get(name)),
-    function_calling_config: undefined,
-    functionCallingConfig,
-  });
+  const functionCallingConfig = fields && { ...callingOf(request), ...fields };
+  if (isMap(request.get(name)))
+    request.set(name, {
+      ...mapOf(request.get(name)),
+      function_calling_config: undefined,
+      functionCallingConfig,
+    });
 }
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
@@ -49,7 +54,15 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     return fields.some(([, value]) => value) ? Object.fromEntries(fields) : undefined;
   };
   const allowed = narrowGroup(calling, 'allowedFunctionNames', narrowFunction);
-  if (allowed !== calling) setCalling(request, allowed ?? { mode: 'NONE' });
-  const isNoneLeft = narrowTools(request, narrow, [nameIn(request, 'toolConfig')]) || allowed === undefined;
-  return isNoneLeft && calling.mode === 'ANY';
+  if (allowed !== calling) setCalling(request, allowed ?? { mode: 'NONE', allowedFunctionNames: undefined });
+  const hadFunctions = hasFunctions(request);
+  const isEmpty = narrowTools(request, narrow, [nameIn(request, 'toolConfig')]);
+  const lostFunctions = hadFunctions && !hasFunctions(request);
+  // The API rejects this config without functions.
+  if (lostFunctions) setCalling(request, undefined);
+  return (isEmpty || lostFunctions || allowed === undefined) && calling.mode === 'ANY';
+}
+
+function hasFunctions(request: RequestDocument): boolean {
+  return [request.get('tools')].flat().some((set) => fieldOf(mapOf(set), 'functionDeclarations'));
 }

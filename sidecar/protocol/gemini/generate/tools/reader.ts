@@ -1,25 +1,22 @@
-// Finds the tool calls in a Gemini answer: parts with a functionCall, each complete in one event.
+// Finds the tool calls in a Gemini answer: parts with a functionCall, which Vertex AI may send in pieces.
 
-import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import {
-  isMap,
-  type JsonObject,
-  listOf,
-  mapOf,
-  mapsOf,
-  numberOf,
-  textOf,
-  toArguments,
-} from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import { type OpenCall, OpenCalls } from '../../../tool-calls/open-calls.ts';
 import type { ProviderCalls } from '../../../tool-calls/provider-calls.ts';
-import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
+import {
+  type ModelAnswer,
+  type ToolCall,
+  type ToolCallReader,
+  toStray,
+} from '../../../tool-calls/tool-dialect.ts';
+import { joinPieces } from './partial-args.ts';
 
 export function partsOf(candidate: JsonObject): JsonObject[] {
   return mapsOf(mapOf(candidate.content).parts);
 }
 
 export class ContentReader implements ToolCallReader {
-  readonly isInCall = false;
+  readonly #calls = new OpenCalls();
   readonly #providerCalls: ProviderCalls | undefined;
   readonly #parts: JsonObject[] = [];
   #id = '';
@@ -28,6 +25,10 @@ export class ContentReader implements ToolCallReader {
 
   constructor(providerCalls: ProviderCalls | undefined) {
     this.#providerCalls = providerCalls;
+  }
+
+  get isInCall(): boolean {
+    return this.#calls.all.length > 0;
   }
 
   get answer(): ModelAnswer {
@@ -51,7 +52,7 @@ export class ContentReader implements ToolCallReader {
   }
 
   end(): ToolCall[] {
-    return [];
+    return this.#calls.all.map((call) => this.#close(call));
   }
 
   #report(tool: string, calls: unknown): void {
@@ -59,12 +60,29 @@ export class ContentReader implements ToolCallReader {
   }
 
   #take(index: number, part: JsonObject): ToolCall[] {
+    if (isMap(part.functionCall)) return this.#takePiece(index, part, part.functionCall);
     if (part.text !== '' || part.thoughtSignature) this.#parts.push(part);
     if (isMap(part.executableCode)) this.#providerCalls?.see(['code_execution']);
-    if (!isMap(part.functionCall)) return [];
-    const { name, args, willContinue } = part.functionCall;
-    return [
-      { part, index, names: namesOfTool(textOf(name)), args: willContinue ? undefined : toArguments(args) },
-    ];
+    return [];
+  }
+
+  /** A piece continues the open calls whose id and name it does not contradict. Otherwise its name starts a call. */
+  #takePiece(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
+    const fits = (call: OpenCall): boolean =>
+      (!id || id === mapOf(call.part.functionCall).id) &&
+      (!name || (name === call.name && (Boolean(id) || !args)));
+    let call = this.#calls.assign(piece, this.#calls.at(index).filter(fits));
+    if (call === undefined) {
+      if (!name) return [toStray(piece, index)];
+      call = this.#calls.open(index, name, { ...piece }, piece);
+      this.#parts.push(call.part);
+    }
+    return willContinue ? [] : [this.#close(call)];
+  }
+
+  #close(call: OpenCall): ToolCall {
+    const { part, isAmbiguous } = joinPieces(call.pieces);
+    call.isAmbiguous ||= isAmbiguous;
+    return this.#calls.close(call, mapOf(Object.assign(call.part, part).functionCall).args);
   }
 }

@@ -1,6 +1,7 @@
 // Rewrites a Gemini answer, replacing each withheld call with a text part.
 
 import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
+import { type Texts, textsOf, withTexts } from '../../../tool-calls/open-calls.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { partsOf } from './reader.ts';
 
@@ -8,7 +9,7 @@ export class ContentRewriter implements AnswerRewriter {
   readonly #id: string;
   /** The events from the one with the finishReason on. A plain answer is such an event. */
   #closing: JsonObject[] = [];
-  /** The parts in the previous answer's closing events. They are sent with the next event. */
+  /** The candidates of the previous answer's closing events. Their parts and sources go with the next event. */
   #carried: JsonObject[] = [];
 
   constructor(id: string) {
@@ -16,9 +17,7 @@ export class ContentRewriter implements AnswerRewriter {
   }
 
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts = new Map(
-      Array.from(notices, ([{ part }, notice]) => [part, notice ? [{ text: notice.text }] : []]),
-    );
+    const texts = textsOf(notices);
     return events.flatMap((given) => {
       const candidates = mapsOf(given.candidates);
       const isSame =
@@ -31,8 +30,7 @@ export class ContentRewriter implements AnswerRewriter {
   }
 
   next(): void {
-    const parts = this.#closing.flatMap(({ candidates }) => mapsOf(candidates).flatMap(partsOf));
-    this.#carried = parts.filter(({ text }) => text !== '');
+    this.#carried = this.#closing.flatMap(({ candidates }) => mapsOf(candidates));
     this.#closing = [];
   }
 
@@ -40,18 +38,20 @@ export class ContentRewriter implements AnswerRewriter {
     return this.#closing;
   }
 
-  #withTexts(event: JsonObject, texts: ReadonlyMap<JsonObject, JsonObject[]>): JsonObject {
+  #withTexts(event: JsonObject, texts: Texts): JsonObject {
     const candidates = mapsOf(event.candidates).map((candidate) => {
+      const carried = this.#carried.splice(0);
       const parts = [
-        ...this.#carried.splice(0),
-        ...partsOf(candidate).flatMap((part) => texts.get(part) ?? [part]),
+        ...carried.flatMap(partsOf).filter(({ text, thoughtSignature }) => text !== '' || thoughtSignature),
+        ...withTexts(partsOf(candidate), texts),
       ];
+      const { finishReason, finishMessage, ...sources } = Object.assign({}, ...carried);
       const content = {
         role: 'model',
         ...mapOf(candidate.content),
         parts: parts.length > 0 ? parts : [{ text: '' }],
       };
-      return { ...candidate, content };
+      return { ...sources, ...candidate, content };
     });
     return { ...event, candidates, responseId: this.#id || undefined };
   }

@@ -1,0 +1,171 @@
+// Calls that a server splits or labels in an unusual way. § is an argument of a denied call, ¶ one of an allowed call.
+
+import { describe, expect, it } from 'vitest';
+import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
+import { tools as bedrock } from '../../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
+import { tools as gemini } from '../../../../sidecar/protocol/gemini/generate/tools/dialect.ts';
+import type { ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import { openGuarded } from './recorded-response.ts';
+
+const NOTICE = { id: '', text: 'NOTICE' };
+
+function filter(dialect: ToolDialect, events: readonly object[], isWatching = false) {
+  const judged: unknown[] = [];
+  const { response, writes, failures } = openGuarded(
+    dialect,
+    ({ names, args }, decided) => {
+      judged.push(args);
+      decided(names[0] === 'delete' && !isWatching ? { notice: NOTICE } : undefined);
+    },
+    isWatching,
+  );
+  const frames = events.map((event) => `data: ${JSON.stringify(event)}\n\n`);
+  for (const frame of frames) response.write(Buffer.from(frame));
+  response.end(Buffer.alloc(0));
+  return { given: frames.join(''), output: writes.join(''), judged, failures };
+}
+
+type Index = number | undefined;
+
+const BLOCKS = [
+  {
+    dialect: anthropic,
+    start: (index: Index, name: string) => ({
+      type: 'content_block_start',
+      index,
+      content_block: { type: 'tool_use', name },
+    }),
+    add: (index: Index, partial_json: string) => ({
+      type: 'content_block_delta',
+      index,
+      delta: { type: 'input_json_delta', partial_json },
+    }),
+    stop: (index: Index) => ({ type: 'content_block_stop', index }),
+  },
+  {
+    dialect: bedrock,
+    start: (contentBlockIndex: Index, name: string) => ({
+      contentBlockStart: { contentBlockIndex, start: { toolUse: { name } } },
+    }),
+    add: (contentBlockIndex: Index, input: string) => ({
+      contentBlockDelta: { contentBlockIndex, delta: { toolUse: { input } } },
+    }),
+    stop: (contentBlockIndex: Index) => ({ contentBlockStop: { contentBlockIndex } }),
+  },
+];
+
+describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop }) => {
+  const [denied, allowed, none] = ['{"a":"§"}', '{"a":"¶"}', undefined];
+  const read = (index: Index) => [start(index, 'read'), add(index, allowed), stop(index)];
+
+  it.each(
+    Object.entries({
+      'without indexes': [start(none, 'delete'), add(none, denied), stop(none), ...read(none)],
+      'with an index only at the start': [start(1, 'delete'), add(none, denied), stop(none), ...read(2)],
+      'with one index and no stop': [start(0, 'delete'), add(0, denied), ...read(0)],
+      interleaved: [start(0, 'delete'), start(1, 'read'), add(0, denied), add(1, allowed), stop(0), stop(1)],
+      'with arguments before the start': [add(0, denied), start(0, 'delete'), stop(0), ...read(1)],
+      'with arguments after the stop': [start(0, 'delete'), stop(0), add(0, denied), ...read(1)],
+      'with arguments under another index': [start(0, 'delete'), add(7, denied), stop(0), ...read(1)],
+    }),
+  )('%s has the notice and the allowed call, and is unchanged in Shadow', (_name, events) => {
+    const { output } = filter(dialect, events);
+    expect(output.match(/delete|§|NOTICE|read|¶/g)).toEqual(['NOTICE', 'read', '¶']);
+    const watched = filter(dialect, events, true);
+    expect(watched.output).toBe(watched.given);
+  });
+
+  it('loses a piece that fits a denied call as well as an allowed one', () => {
+    const { output, judged } = filter(dialect, [
+      start(0, 'delete'),
+      start(0, 'read'),
+      add(0, denied),
+      stop(0),
+      stop(0),
+    ]);
+    expect([output.match(/§|NOTICE|read/g), judged]).toEqual([
+      ['NOTICE', 'read'],
+      [undefined, undefined],
+    ]);
+  });
+
+  it('loses arguments that come after their call was allowed', () => {
+    expect(filter(dialect, [start(0, 'read'), stop(0), add(0, denied)]).output).not.toContain('§');
+  });
+
+  it('fails at ever more unfinished calls', () => {
+    const starts = Array.from({ length: 65 }, (_, index) => start(index, 'read'));
+    expect(filter(dialect, starts).failures).toEqual(['more than 64 of them are unfinished']);
+  });
+});
+
+describe('a call that Vertex AI streams in pieces', () => {
+  const toEvents = (calls: object[]) =>
+    calls.map((functionCall) => ({ candidates: [{ content: { parts: [{ functionCall }] } }] }));
+  const start = (name: string, id?: string) => ({ name, id, willContinue: true });
+  const add = (jsonPath: string, value: object, id?: string) => ({
+    id,
+    partialArgs: [{ jsonPath, ...value }],
+    willContinue: true,
+  });
+  const [denied, allowed] = [{ stringValue: '§' }, { stringValue: '¶' }];
+
+  it('is decided once, by its joined arguments, and passes unchanged', () => {
+    const { given, output, judged } = filter(
+      gemini,
+      toEvents([
+        start('read'),
+        add('$.a', { stringValue: 'r', willContinue: true }),
+        add('$.a', { stringValue: 'm', willContinue: true }),
+        add('$.a', {}),
+        add("$.b[0]['c.d']", { boolValue: false }),
+        add('$.b[1]', { nullValue: null }),
+        { partialArgs: [{ jsonPath: '$.constructor.n', numberValue: 0 }] },
+      ]),
+    );
+    expect(judged).toEqual([{ a: 'rm', b: [{ 'c.d': false }, null], constructor: { n: 0 } }]);
+    expect(output).toBe(given);
+  });
+
+  it.each(
+    Object.entries({
+      'in turn': [start('delete'), add('$.a', denied), {}, start('read'), add('$.a', allowed), {}],
+      'interleaved, by ids': [
+        start('delete', 'x'),
+        start('read', 'y'),
+        add('$.a', denied, 'x'),
+        add('$.a', allowed, 'y'),
+      ],
+      'with its name in each piece': [
+        start('delete'),
+        { ...add('$.a', denied), name: 'delete' },
+        {},
+        { name: 'read', args: { a: '¶' } },
+      ],
+      'with a piece after its end': [
+        { name: 'delete' },
+        add('$.a', denied),
+        {},
+        { name: 'read', args: { a: '¶' } },
+      ],
+    }),
+  )('leaves one notice if it is denied: %s', (_name, calls) => {
+    expect(filter(gemini, toEvents(calls)).output.match(/delete|§|NOTICE|read|¶/g)).toEqual([
+      'NOTICE',
+      'read',
+      '¶',
+    ]);
+  });
+
+  it.each([
+    '$.a',
+    '$.a.b',
+    '$.b[999999999]',
+    '$.__proto__.b',
+    '$..b',
+    'b',
+  ])('has no readable arguments with a second value at %s', (path) => {
+    const calls = [start('read'), add('$.a', allowed), add(path, allowed), {}];
+    expect(filter(gemini, toEvents(calls)).judged).toEqual([undefined]);
+  });
+});
