@@ -13,7 +13,7 @@ export type PartForms = {
 /** `withheld` lists the answer's calls for which the agent has no result. */
 export type RestoredAnswer = { readonly parts: JsonObject[]; readonly withheld: WithheldCall[] };
 
-type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
+export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
 
 /** Restores the answers in a message. Returns undefined if the parts refer to no known withheld call. */
 export function restoreAnswers(
@@ -23,10 +23,11 @@ export function restoreAnswers(
 ): RestoredAnswer[] | undefined {
   const pieces = parts.flatMap((part) => toPieces(part, withheld, forms));
   if (pieces.every(({ call }) => call === undefined)) return undefined;
-  return toAnswers(pieces, forms).map((answer) => withCallsInOrder(answer, forms));
+  return toAnswers(pieces, forms);
 }
 
-function toAnswers(pieces: readonly Piece[], { isCall }: PartForms): RestoredAnswer[] {
+/** Groups what the model wrote between two messages of the agent. */
+export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredAnswer[] {
   const answers: RestoredAnswer[] = [];
   let partsLeft = 0;
   for (const { part, call } of pieces) {
@@ -34,7 +35,7 @@ function toAnswers(pieces: readonly Piece[], { isCall }: PartForms): RestoredAns
     if (part.cachePoint && answers.at(-1)?.parts.push(part)) continue;
     // If the model was asked again, the earlier answer had no call for the agent. So a call starts the next answer,
     // even if the client dropped parts.
-    if (partsLeft === 0 || (Number.isFinite(partsLeft) && isCall(part))) {
+    if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
       answers.push({ parts: [], withheld: [] });
       partsLeft = Number.POSITIVE_INFINITY;
     }
@@ -42,7 +43,7 @@ function toAnswers(pieces: readonly Piece[], { isCall }: PartForms): RestoredAns
     if (call !== undefined) answers.at(-1)?.withheld.push(call);
     partsLeft = call?.partsAfter ?? partsLeft - 1;
   }
-  return answers;
+  return answers.map((answer) => withCallsInOrder(answer, forms));
 }
 
 /** No field of a split part is doubled: its cache mark stays at its end, and its last text keeps the other fields. */

@@ -55,8 +55,8 @@ export type ModelAnswer = {
   readonly parts: readonly JsonObject[];
   /** The container in which the model's code waits for the results. */
   readonly container?: string;
-  /** The length of its thinking, in APIs whose agents join the thinking of several answers into one text. */
-  readonly thinkingLength?: number;
+  /** The length of each text or list with its thinking, in APIs whose agents join those of several answers. */
+  readonly thinkingLengths?: Readonly<Record<string, number>>;
   /** The model stopped normally with a single answer, so it can be asked to continue. */
   readonly canContinue: boolean;
 };
@@ -91,8 +91,8 @@ export type WithheldCall = {
   readonly callsBefore: number;
   /** The number of parts after it in its answer. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
-  /** See `ModelAnswer.thinkingLength`. */
-  readonly thinkingLength?: number | undefined;
+  /** See `ModelAnswer.thinkingLengths`. */
+  readonly thinkingLengths?: Readonly<Record<string, number>> | undefined;
 };
 
 /** How a conversation that the provider stores differs from the agent's view of it. */
@@ -138,7 +138,11 @@ export interface ToolDialect {
   readonly hasJsonLines?: boolean;
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
   /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */
-  createRewriter(answerId: string, callsBefore: number): AnswerRewriter;
+  createRewriter(
+    answerId: string,
+    callsBefore: number,
+    thinkingLengths?: ModelAnswer['thinkingLengths'],
+  ): AnswerRewriter;
   toResult(call: JsonObject, error: string): JsonObject;
   /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
   toStored(call: JsonObject, answer: ModelAnswer): JsonObject;

@@ -147,7 +147,8 @@ export class AnswerFilter {
     this.#verdicts = [];
     const { framing } = this.#incoming;
     if (notices.size > 0 && this.#rewritten === undefined && framing !== undefined) {
-      const rewriter = this.#dialect.createRewriter(this.assemble().id, this.#allowedCalls);
+      const { id, thinkingLengths } = this.assemble();
+      const rewriter = this.#dialect.createRewriter(id, this.#allowedCalls, thinkingLengths);
       this.#rewritten = new RewrittenAnswer(rewriter, framing, !this.#hasOutput);
     }
     this.#allowedCalls += passage.calls.length - notices.size;

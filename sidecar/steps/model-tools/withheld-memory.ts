@@ -73,7 +73,7 @@ export class WithheldMemory implements WithheldCalls {
 
   /** Keeps the withheld calls of one answer. */
   keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
-    const { parts, thinkingLength } = answer;
+    const { parts, thinkingLengths } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
     for (const [at, { notice, ...call }] of denied.entries()) {
@@ -82,7 +82,7 @@ export class WithheldMemory implements WithheldCalls {
       const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
       const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
       if (key !== undefined)
-        records.set(key, [...(records.get(key) ?? []), { ...call, thinkingLength, partsAfter }]);
+        records.set(key, [...(records.get(key) ?? []), { ...call, thinkingLengths, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({
       ...call,

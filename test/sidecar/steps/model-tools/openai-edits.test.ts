@@ -42,6 +42,14 @@ describe('a chat completion', () => {
     expect((await asked).messages[1][field]).toEqual(whole);
   });
 
+  it('counts the indexes of reasoning_details on in the second answer', async () => {
+    const governed = await startScripted();
+    const thinks = { choices: [{ delta: { reasoning_details: [toDetail({ text: 'a', signature: 's' })] } }] };
+    void governed.answer([thinks, { choices: [{ delta: { tool_calls: [DELETE] }, finish_reason: 'stop' }] }]);
+    void governed.answer([thinks]);
+    expect(await ask(governed, STREAMED.chat)).toMatch(/"f","index":0.*"f","index":1/s);
+  });
+
   it('of two answers has the lists of both, and the next request gives each its own', async () => {
     const governed = await startScripted();
     const [first, second] = ['a', 'b'].map((text) => ({

@@ -2,7 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, mapsOf, textOf, toArguments } from '../../../json/json.ts';
-import { CALL_FIELDS, merge, thinkingLengthOf } from '../../../openai/chat/tools/deltas.ts';
+import { addMessage, thinkingLengthsOf } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
@@ -14,13 +14,18 @@ export class NativeChatReader implements ToolCallReader {
   #canContinue = false;
 
   get answer(): ModelAnswer {
-    const thinkingLength = thinkingLengthOf(this.#message);
-    return { id: '', parts: [this.#message, ...this.#calls], canContinue: this.#canContinue, thinkingLength };
+    const thinkingLengths = thinkingLengthsOf(this.#message);
+    return {
+      id: '',
+      parts: [this.#message, ...this.#calls],
+      canContinue: this.#canContinue,
+      thinkingLengths,
+    };
   }
 
   read({ message, logprobs, done, done_reason: reason = 'stop' }: JsonObject): ToolCall[] {
     const calls = mapsOf(mapOf(message).tool_calls);
-    merge(this.#message, mapOf(message), CALL_FIELDS);
+    addMessage(this.#message, mapOf(message));
     this.isInCall = calls.length === 0 && done !== true && hasSilentTokens(logprobs, mapOf(message));
     this.#canContinue ||= done === true && reason === 'stop';
     return calls.map((part) => {

@@ -1,7 +1,7 @@
 // Rewrites an answer of Ollama's own chat, adding a notice to the content for each withheld call.
 
 import { isMap, type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
-import { CALL_FIELDS, merge } from '../../../openai/chat/tools/deltas.ts';
+import { addMessage, merge } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
@@ -23,7 +23,7 @@ export class NativeChatRewriter implements AnswerRewriter {
 
   next(): void {
     this.#carried = {};
-    for (const { message } of this.#closing) merge(this.#carried, mapOf(message), CALL_FIELDS);
+    for (const { message } of this.#closing) addMessage(this.#carried, mapOf(message));
     this.#closing = [];
   }
 
@@ -40,7 +40,7 @@ export class NativeChatRewriter implements AnswerRewriter {
     if (allowed.length === calls.length && !hidesTokens && this.#carried === undefined) return event;
     const whole = this.#carried ?? {};
     this.#carried = undefined;
-    merge(whole, message, CALL_FIELDS);
+    addMessage(whole, message);
     merge(whole, { content: calls.map((call) => texts.get(call) ?? '').join('') });
     return {
       ...event,

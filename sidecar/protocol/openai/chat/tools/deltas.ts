@@ -18,9 +18,24 @@ export const THINKING_FIELDS = [
   'thinking_blocks',
 ];
 
-/** See `ModelAnswer.thinkingLength`. */
-export function thinkingLengthOf(message: JsonObject): number {
-  return Math.max(...THINKING_FIELDS.map((field) => textOf(message[field]).length));
+/** See `ModelAnswer.thinkingLengths`. */
+export function thinkingLengthsOf(message: JsonObject): Record<string, number> {
+  return Object.fromEntries(
+    THINKING_FIELDS.map((field) => [field, (textOf(message[field]) || listOf(message[field])).length]),
+  );
+}
+
+/** Adds a further answer, or a line of Ollama. Text, thinking and lists go on, and any other field is replaced. */
+export function addMessage(whole: Record<string, unknown>, message: JsonObject): void {
+  for (const field in message)
+    if (
+      message[field] !== null &&
+      field !== 'content' &&
+      !THINKING_FIELDS.includes(field) &&
+      !Array.isArray(whole[field])
+    )
+      delete whole[field];
+  merge(whole, message, CALL_FIELDS);
 }
 
 /** Adds a delta to `whole`. Changes nothing that belongs to an event. */
@@ -32,6 +47,11 @@ export function merge(
   for (const field in delta)
     if (field !== '__proto__' && !except.includes(field))
       whole[field] = joined(field, whole[field], delta[field]);
+}
+
+/** A list whose streamed pieces are joined. */
+export function joinedItems(items: readonly unknown[]): readonly unknown[] {
+  return items.reduce<readonly unknown[]>((list, item) => appended(list, [item]), []);
 }
 
 function merged(known: JsonObject, delta: JsonObject): JsonObject {

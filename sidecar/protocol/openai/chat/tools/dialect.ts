@@ -15,7 +15,8 @@ export const tools: ToolDialect = {
   keepAlive: ': keep-alive\n\n',
   namesEvents: false,
   createReader: () => new ChatReader(),
-  createRewriter: (answerId, callsBefore) => new ChatRewriter(answerId, callsBefore),
+  createRewriter: (answerId, callsBefore, lengths) =>
+    new ChatRewriter(answerId, callsBefore, lengths?.reasoning_details),
   signatureOf: () => '',
   wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),
   toResult,

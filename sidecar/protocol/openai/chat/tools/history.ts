@@ -4,7 +4,7 @@ import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
 import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
-import { THINKING_FIELDS } from './deltas.ts';
+import { joinedItems } from './deltas.ts';
 import { LEGACY } from './reader.ts';
 
 const FORMS = { isCall: (part: JsonObject) => isMap(part.function ?? part.custom), signatureOf: () => '' };
@@ -65,7 +65,7 @@ function restoreMessage(message: JsonObject, withheld: WithheldCalls): [JsonObje
     const own = parts.filter((part) => !FORMS.isCall(part));
     const text = own.map(({ text }) => textOf(text)).join('') || null;
     const answer = {
-      ...(at < answers.length - 1 ? takeShare(rest, calls.at(-1)?.thinkingLength) : rest),
+      ...(at < answers.length - 1 ? takeShare(rest, calls.at(-1)?.thinkingLengths) : rest),
       content: Array.isArray(content) && own.length > 0 ? own : text,
       ...toCallFields(parts.filter(FORMS.isCall)),
     };
@@ -73,16 +73,13 @@ function restoreMessage(message: JsonObject, withheld: WithheldCalls): [JsonObje
   });
 }
 
-/** Takes the fields of its first answer out of a message: `length` of its thinking, or of a list up to a signature. */
-function takeShare(rest: Record<string, unknown>, length: number | undefined): JsonObject {
+/** Takes the thinking of its first answer out of a message. The cache mark stays with the rest. */
+function takeShare(rest: Record<string, unknown>, lengths: WithheldCall['thinkingLengths'] = {}): JsonObject {
   const share: Record<string, unknown> = { ...rest, cache_control: undefined };
-  for (const field of THINKING_FIELDS) {
-    const all = rest[field];
-    if (!Array.isArray(all) && (typeof all !== 'string' || length === undefined)) continue;
-    const end = Array.isArray(all)
-      ? mapsOf(all).findIndex(({ signature, data }) => signature || data) + 1 || all.length
-      : length;
-    [share[field], rest[field]] = [all.slice(0, end), all.slice(end)].map((part) =>
+  for (const [field, length] of Object.entries(lengths)) {
+    const all = textOf(rest[field]) || joinedItems(listOf(rest[field]));
+    if (all.length === 0) continue;
+    [share[field], rest[field]] = [all.slice(0, length), all.slice(length)].map((part) =>
       part.length > 0 ? part : undefined,
     );
   }

@@ -2,8 +2,8 @@
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 
-/** Matches such an event of Ollama, in its own chat and in chat completions. */
-export const SILENT_TOKENS = /":""\},"\w+":\w+,"logprobs":[[{]/;
+/** Matches such an event of Ollama. It begins with a rare word, which a search finds faster than quotes. */
+export const SILENT_TOKENS = /logprobs":[[{](?<=""\},"\w+":\w+,"logprobs":.)/;
 
 /** Whether `logprobs` has tokens that are not the text of this message or delta. */
 export function hasSilentTokens(logprobs: unknown, message: JsonObject): boolean {

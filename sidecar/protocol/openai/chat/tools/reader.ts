@@ -18,7 +18,7 @@ import {
   type ToolCallReader,
   toStray,
 } from '../../../tool-calls/tool-dialect.ts';
-import { CALL_FIELDS, merge, thinkingLengthOf } from './deltas.ts';
+import { CALL_FIELDS, merge, thinkingLengthsOf } from './deltas.ts';
 import { hasSilentTokens } from './logprobs.ts';
 
 /** The internal type of a `function_call`, the predecessor of `tool_calls`. */
@@ -51,7 +51,7 @@ export class ChatReader implements ToolCallReader {
   get answer(): ModelAnswer {
     const canContinue = !this.#hasChoices && WHOLE.has(this.#finishReason);
     const parts = [this.#message, ...this.#calls.filter((call) => !isStray(call))];
-    return { id: this.#id, parts, canContinue, thinkingLength: thinkingLengthOf(this.#message) };
+    return { id: this.#id, parts, canContinue, thinkingLengths: thinkingLengthsOf(this.#message) };
   }
 
   read(event: JsonObject): ToolCall[] {

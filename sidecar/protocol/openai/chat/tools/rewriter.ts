@@ -1,8 +1,9 @@
 // Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
+import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-import { CALL_FIELDS, merge } from './deltas.ts';
+import { addMessage, merge } from './deltas.ts';
 import { toCallFields } from './history.ts';
 import { hasSilentTokens } from './logprobs.ts';
 import { isPlain, mayContinue } from './reader.ts';
@@ -13,10 +14,13 @@ export class ChatRewriter implements AnswerRewriter {
   readonly #callCounts = new Map<number, number>();
   /** The joined message of plain answers, by choice. */
   readonly #messages = new Map<number, Record<string, unknown>>();
+  /** The indexes of `reasoning_details` go on across answers, because clients join the items by them. */
+  readonly #details = new PartNumbers();
   #isFirst = true;
   #closing: JsonObject[] = [];
 
-  constructor(id: string, callsBefore: number) {
+  constructor(id: string, callsBefore: number, details = 0) {
+    this.#details.of(details - 1);
     this.#id = id;
     this.#callCounts.set(0, callsBefore);
   }
@@ -48,6 +52,7 @@ export class ChatRewriter implements AnswerRewriter {
 
   next(): void {
     this.#isFirst = false;
+    this.#details.next();
     this.#closing = [];
   }
 
@@ -78,7 +83,7 @@ export class ChatRewriter implements AnswerRewriter {
     const allowed = own.filter((call) => !notices.has(call)).map(({ part }) => part);
     const message = this.#messages.get(index) ?? {};
     this.#messages.set(index, message);
-    merge(message, mapOf(choice.message), CALL_FIELDS);
+    addMessage(message, mapOf(choice.message));
     for (const call of own) merge(message, { content: notices.get(call)?.text });
     this.#count(index, allowed.length);
     return {
@@ -109,7 +114,10 @@ export class ChatRewriter implements AnswerRewriter {
 
   /** Clients concatenate a repeated role like text, so only the first answer sends it. */
   #restOf(delta: JsonObject): JsonObject {
-    return { ...delta, ...toCallFields([]), role: this.#isFirst ? delta.role : undefined };
+    const renumbered = (item: JsonObject) =>
+      typeof item.index === 'number' ? { ...item, index: this.#details.of(item.index) } : item;
+    const reasoning_details = delta.reasoning_details && mapsOf(delta.reasoning_details).map(renumbered);
+    return { ...delta, ...toCallFields([]), reasoning_details, role: this.#isFirst ? delta.role : undefined };
   }
 
   #toChunk(like: JsonObject, choices: readonly JsonObject[]): JsonObject {

@@ -3,19 +3,12 @@
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import type {
-  Continuation,
-  ModelAnswer,
-  WithheldCall,
-  WithheldCalls,
-} from '../../../tool-calls/tool-dialect.ts';
+import { type Piece, toAnswers } from '../../../tool-calls/restored-answers.ts';
+import type { Continuation, ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 
 /** The prefix of a notice's item id; the notice's id follows. Some clients send back only this id. */
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
-
-/** An item, and its missing result. */
-type Restored = Pick<WithheldCall, 'part'> & Partial<WithheldCall>;
 
 /** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
 export function signatureOf(item: JsonObject): string {
@@ -26,37 +19,35 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   const given = request.get('input');
   if (!Array.isArray(given) || !given.every(isMap)) return;
   const input: JsonObject[] = [];
-  for (const { part, result } of withResults(given.flatMap((item) => restoreItem(item, withheld)))) {
-    if (isNotice(part)) addForgotten(input, part);
-    else input.push(result === undefined ? part : fitCall(part, input));
+  const pieces: Piece[] = [];
+  const addAnswers = (): void => {
+    for (const { parts, withheld: calls } of toAnswers(pieces.splice(0), { isCall, signatureOf })) {
+      const restored = new Set(calls.map(({ part }) => part));
+      for (const part of parts)
+        if (isNotice(part)) addForgotten(input, part);
+        else input.push(restored.has(part) ? fitCall(part, input) : part);
+      input.push(...calls.map(({ result }) => result));
+    }
+  };
+  for (const item of given) {
+    if (isOfAgent(item)) addAnswers();
+    if (isOfAgent(item)) input.push(item);
+    else pieces.push(...restoreItem(item, withheld));
   }
+  addAnswers();
   request.set('input', input);
 }
 
-/** Adds each result after the whole of its answer, where it stood when the model was asked again. */
-function* withResults(items: readonly Restored[]): Generator<Restored> {
-  const owed: Restored[] = [];
-  let partsLeft = Number.POSITIVE_INFINITY;
-  for (const item of items) {
-    const { part, result, partsAfter } = item;
-    const isOver = partsLeft === 0 || (Number.isFinite(partsLeft) && isCall(part)) || isOfAgent(part);
-    if (isOver) yield* owed.splice(0);
-    partsLeft = partsAfter ?? (isOver ? Number.POSITIVE_INFINITY : partsLeft - 1);
-    yield item;
-    if (result !== undefined) owed.push({ part: result });
-  }
-  yield* owed;
-}
-
-function restoreItem(item: JsonObject, withheld: WithheldCalls): Restored[] {
+function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
   const id = textOf(item.id);
   const isOurs = id.startsWith(NOTICE_ITEM);
   const text = assistantTextOf(item);
   const referred = isOurs && text === '' && withheld.ofNotice(id.slice(NOTICE_ITEM.length));
   const pieces = referred ? [referred] : splitAtNotices(text, (notice) => withheld.ofNotice(notice));
-  if (pieces === undefined) return [{ part: item }, ...withheld.behind(signatureOf(item))];
+  if (pieces === undefined)
+    return [{ part: item }, ...withheld.behind(signatureOf(item)).map((call) => ({ part: call.part, call }))];
   return pieces.map((piece, at) => {
-    if (typeof piece !== 'string') return piece;
+    if (typeof piece !== 'string') return { part: piece.part, call: piece };
     // If a client has merged messages, the id is that of the first.
     const keepsId = at === 0 && id !== '' && !isOurs;
     const content = [{ type: 'output_text', text: piece, annotations: [] }];
