@@ -1,15 +1,15 @@
 // The numbered blocks of an answer, which events start, extend and stop, as Anthropic and Bedrock stream them.
 
 import { type JsonObject, mapOf, numberOf, parseExactly, toArguments } from '../json/json.ts';
-import { type OpenCall, OpenCalls } from './open-calls.ts';
 import { type ToolCall, toStray } from './tool-dialect.ts';
+import { type UnfinishedCall, UnfinishedCalls } from './unfinished-calls.ts';
 
 type Part = Record<string, unknown>;
 
 /** An index is whatever the event carries. Each method returns the calls that its event completes. */
 export class Blocks {
   readonly parts: Part[] = [];
-  readonly calls = new OpenCalls();
+  readonly calls = new UnfinishedCalls();
   /** The latest block at each index. That of an event without an index is at `undefined`. */
   readonly #latest = new Map<unknown, Part>();
   /** The JSON text so far of each call that the provider runs. */
@@ -28,7 +28,7 @@ export class Blocks {
   /** `runner` is absent if the block calls no tool. `piece` is the event, or the block itself if it came whole. */
   start(index: unknown, part: Part, piece: JsonObject, runner?: 'agent' | 'provider'): ToolCall[] {
     // While a call at the same index lacks arguments, the next pieces may be its own.
-    const isOver = ({ input }: OpenCall): boolean => input !== '' && toArguments(input) !== undefined;
+    const isOver = ({ input }: UnfinishedCall): boolean => input !== '' && toArguments(input) !== undefined;
     const over = this.calls
       .at(index)
       .filter(isOver)
@@ -70,7 +70,7 @@ export class Blocks {
     return this.calls.all.map((call) => this.#close(call));
   }
 
-  #close(call: OpenCall): ToolCall {
+  #close(call: UnfinishedCall): ToolCall {
     const use = this.#useOf(call.part);
     use.input = call.input === '' ? (use.input ?? {}) : mapOf(parseExactly(call.input));
     return this.calls.close(call, call.input || use.input);

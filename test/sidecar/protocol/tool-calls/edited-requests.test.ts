@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
 import { tools as bedrock } from '../../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
 import { tools as gemini } from '../../../../sidecar/protocol/gemini/generate/tools/dialect.ts';
-import { tools as chat } from '../../../../sidecar/protocol/openai/chat/tools/dialect.ts';
 import type { JsonObject } from '../../../../sidecar/protocol/json/json.ts';
+import { tools as chat } from '../../../../sidecar/protocol/openai/chat/tools/dialect.ts';
 import { RequestDocument } from '../../../../sidecar/protocol/tool-calls/request-document.ts';
 import type { ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 

@@ -1,9 +1,9 @@
 // Rewrites a message, replacing each withheld call with a text block.
 
 import { type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
-import { type Texts, textsOf } from '../../../tool-calls/open-calls.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { type Texts, textsOf } from '../../../tool-calls/unfinished-calls.ts';
 
 export class MessageRewriter implements AnswerRewriter {
   readonly #numbers = new PartNumbers();

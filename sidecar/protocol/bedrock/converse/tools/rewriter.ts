@@ -1,9 +1,9 @@
 // Rewrites an answer of converse, replacing each withheld call with a text block.
 
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
-import { type Texts, textsOf, withTexts } from '../../../tool-calls/open-calls.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { type Texts, textsOf, withTexts } from '../../../tool-calls/unfinished-calls.ts';
 import { blocksOfAnswer } from './reader.ts';
 
 const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];

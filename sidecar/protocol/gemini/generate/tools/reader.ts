@@ -1,7 +1,6 @@
 // Finds the tool calls in a Gemini answer: parts with a functionCall, which Vertex AI may send in pieces.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
-import { type OpenCall, OpenCalls } from '../../../tool-calls/open-calls.ts';
 import type { ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import {
   type ModelAnswer,
@@ -9,6 +8,7 @@ import {
   type ToolCallReader,
   toStray,
 } from '../../../tool-calls/tool-dialect.ts';
+import { type UnfinishedCall, UnfinishedCalls } from '../../../tool-calls/unfinished-calls.ts';
 import { joinPieces } from './partial-args.ts';
 
 export function partsOf(candidate: JsonObject): JsonObject[] {
@@ -16,7 +16,7 @@ export function partsOf(candidate: JsonObject): JsonObject[] {
 }
 
 export class ContentReader implements ToolCallReader {
-  readonly #calls = new OpenCalls();
+  readonly #calls = new UnfinishedCalls();
   readonly #providerCalls: ProviderCalls | undefined;
   readonly #parts: JsonObject[] = [];
   #id = '';
@@ -68,7 +68,7 @@ export class ContentReader implements ToolCallReader {
 
   /** A piece continues the open calls whose id and name it does not contradict. Otherwise its name starts a call. */
   #takePiece(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
-    const fits = (call: OpenCall): boolean =>
+    const fits = (call: UnfinishedCall): boolean =>
       (!id || id === mapOf(call.part.functionCall).id) &&
       (!name || (name === call.name && (Boolean(id) || !args)));
     let call = this.#calls.assign(piece, this.#calls.at(index).filter(fits));
@@ -80,7 +80,7 @@ export class ContentReader implements ToolCallReader {
     return willContinue ? [] : [this.#close(call)];
   }
 
-  #close(call: OpenCall): ToolCall {
+  #close(call: UnfinishedCall): ToolCall {
     const { part, isAmbiguous } = joinPieces(call.pieces);
     call.isAmbiguous ||= isAmbiguous;
     return this.#calls.close(call, mapOf(Object.assign(call.part, part).functionCall).args);

@@ -1,8 +1,8 @@
 // Rewrites a Gemini answer, replacing each withheld call with a text part.
 
 import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
-import { type Texts, textsOf, withTexts } from '../../../tool-calls/open-calls.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { type Texts, textsOf, withTexts } from '../../../tool-calls/unfinished-calls.ts';
 import { partsOf } from './reader.ts';
 
 export class ContentRewriter implements AnswerRewriter {

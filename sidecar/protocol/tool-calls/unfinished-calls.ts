@@ -7,7 +7,7 @@ import { type Notices, type ToolCall, UnreadableAnswer } from './tool-dialect.ts
 /** Each piece is compared with each open call. */
 const MAX_OPEN = 64;
 
-export type OpenCall = {
+export type UnfinishedCall = {
   readonly index: number;
   readonly name: string;
   /** The assembled call. */
@@ -20,19 +20,19 @@ export type OpenCall = {
 };
 
 /** A piece that fits several calls is a piece of each, so it reaches the agent only if all of them are allowed. */
-export class OpenCalls {
-  readonly #calls = new Set<OpenCall>();
+export class UnfinishedCalls {
+  readonly #calls = new Set<UnfinishedCall>();
 
-  get all(): OpenCall[] {
+  get all(): UnfinishedCall[] {
     return [...this.#calls];
   }
 
   /** The calls that an event with this index fits: all, if it has none. */
-  at(index: unknown): OpenCall[] {
+  at(index: unknown): UnfinishedCall[] {
     return this.all.filter((call) => typeof index !== 'number' || call.index === index);
   }
 
-  open(index: unknown, name: unknown, part: OpenCall['part'], piece: JsonObject): OpenCall {
+  open(index: unknown, name: unknown, part: UnfinishedCall['part'], piece: JsonObject): UnfinishedCall {
     const call = {
       index: numberOf(index),
       name: textOf(name),
@@ -47,7 +47,7 @@ export class OpenCalls {
   }
 
   /** Gives the piece to the calls that it fits, and returns the latest of them. */
-  assign(piece: JsonObject, calls: readonly OpenCall[]): OpenCall | undefined {
+  assign(piece: JsonObject, calls: readonly UnfinishedCall[]): UnfinishedCall | undefined {
     for (const call of calls) {
       call.pieces.push(piece);
       call.isAmbiguous ||= calls.length > 1;
@@ -55,7 +55,7 @@ export class OpenCalls {
     return calls.at(-1);
   }
 
-  close(call: OpenCall, args: unknown): ToolCall {
+  close(call: UnfinishedCall, args: unknown): ToolCall {
     const { index, name, part, pieces, isAmbiguous } = call;
     this.#calls.delete(call);
     return {
