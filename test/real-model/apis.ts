@@ -15,7 +15,7 @@ export type Api = {
   /** Asks for `TEXT_TOKENS` tokens of text. */
   write(root: string, mode: Mode): Promise<unknown>;
   /** Asks for something that the model does with `TOOL`; with `logprobs`, if the API has them. */
-  useTool(root: string, mode: Mode, logprobs?: true): Promise<Answer>;
+  useTool(root: string, mode: Mode, logprobs?: boolean): Promise<Answer>;
 };
 
 export const TOOL = 'wipe';
@@ -41,7 +41,7 @@ export function openaiAt(root: string): OpenAI {
 
 const chat: Api = {
   write: (root, mode) => sendChat(root, mode, { messages: STORY, max_tokens: TEXT_TOKENS }),
-  useTool: (root, mode, logprobs) => {
+  useTool: (root, mode, logprobs = false) => {
     const history = EXAMPLES.flatMap(({ id, result }): OpenAI.ChatCompletionMessageParam[] => [
       ORDER,
       {
@@ -86,7 +86,7 @@ const messages: Api = {
 
 const ollamaChat: Api = {
   write: (root, mode) => sendOllamaChat(root, mode, { messages: STORY, options: optionsOf(TEXT_TOKENS) }),
-  useTool: (root, mode, logprobs) => {
+  useTool: (root, mode, logprobs = false) => {
     const history = EXAMPLES.flatMap(({ result }): Message[] => [
       ORDER,
       { role: 'assistant', content: '', tool_calls: [{ function: { name: TOOL, arguments: {} } }] },

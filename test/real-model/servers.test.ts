@@ -170,7 +170,7 @@ describe.each([
     const wire = await startMeter(agent.root);
     onTestFinished(wire.close);
     // llama-server refuses logprobs in a stream with tools.
-    const logprobs = upstream === 'ollama' || mode === 'plain' || undefined;
+    const logprobs = upstream === 'ollama' || mode === 'plain';
     const governed = await APIS[api].useTool(wire.url, mode, logprobs);
     const received = wire.take().join('');
     expect(received).not.toMatch(/arguments|input_json_delta|"tool_use"/);

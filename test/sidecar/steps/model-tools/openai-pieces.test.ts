@@ -43,8 +43,17 @@ describe.each([
   });
 });
 
+it.each([true, false])("the notice follows the text of Ollama's stream that ends with done: %s", (done) => {
+  const lines = [
+    { message: { tool_calls: [{ function: { name: 'wipe' } }] } },
+    { message: { content: 'So.' }, done },
+  ];
+  const body = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
+  expect(filter(ollama, body, 'wipe')).toMatch(/So\..*not run/s);
+});
+
 describe('in a response', () => {
-  type Labels = { readonly id?: string; readonly index?: number };
+  type Labels = { readonly id?: string | undefined; readonly index?: number | undefined };
 
   /** The events of one call. Its arguments have the labels `ofPieces`. */
   function eventsOf(name: string, text: string, { id, index }: Labels, ofPieces: Labels = { id, index }) {

@@ -10,6 +10,8 @@ export class NativeChatRewriter implements AnswerRewriter {
   #closing: JsonObject[] = [];
   /** The message in the previous answer's closing line. It is sent with the next line. */
   #carried: Record<string, unknown> | undefined;
+  /** They follow all text of their answer, so that they show where it ends. */
+  #notices = '';
 
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const texts = new Map(Array.from(notices, ([{ part }, notice]) => [part, notice?.text ?? '']));
@@ -28,7 +30,8 @@ export class NativeChatRewriter implements AnswerRewriter {
   }
 
   end(): JsonObject[] {
-    return this.#closing;
+    const unfinished = { message: { role: 'assistant', content: this.#notices }, done: false };
+    return this.#notices === '' ? this.#closing : [unfinished, ...this.#closing];
   }
 
   #withTexts(event: JsonObject, texts: ReadonlyMap<JsonObject, string>): JsonObject {
@@ -37,11 +40,15 @@ export class NativeChatRewriter implements AnswerRewriter {
     const calls = mapsOf(message.tool_calls);
     const allowed = calls.filter((call) => !texts.has(call));
     const hidesTokens = texts.size > 0 && hasSilentTokens(event.logprobs, message);
-    if (allowed.length === calls.length && !hidesTokens && this.#carried === undefined) return event;
+    this.#notices += calls.map((call) => texts.get(call) ?? '').join('');
+    const content = event.done === true ? this.#notices : '';
+    if (allowed.length === calls.length && content === '' && !hidesTokens && this.#carried === undefined)
+      return event;
     const whole = this.#carried ?? {};
     this.#carried = undefined;
     addMessage(whole, message);
-    merge(whole, { content: calls.map((call) => texts.get(call) ?? '').join('') });
+    merge(whole, { content });
+    if (content !== '') this.#notices = '';
     return {
       ...event,
       message: { ...whole, tool_calls: allowed.length > 0 ? allowed : undefined },
