@@ -2,6 +2,7 @@
 
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
+  readonly call: number;
   /** Equal for the same call with the same result. */
   readonly same: number;
   /** Equal for results that may be a loop or may be work, such as one failure for different items. */
@@ -24,6 +25,8 @@ export type ConversationTurn = {
 const MEMORY = 16;
 
 const HASHES = 4;
+/** Not 0, which is the hash of an empty text. */
+const UNUSED = 2 ** 32 - 1;
 
 /** How well a result is known. A call is as well known as the least known of its results. */
 const NEW = 0;
@@ -35,14 +38,18 @@ export class Conversation {
   calls = 0;
   /** Like `calls`, but with those whose results were only like earlier ones. */
   alikeCalls = 0;
-  /** What these calls have cost. */
+  /** How often a failure has come back, whatever succeeded in between; 0 unless it came with the latest call. */
+  relapses = 0;
+  /** What `calls` have cost. */
   spentMicros = 0;
   /** True once people have been notified of these calls. */
   isNotified = false;
   /** When the history first had its current length. */
   sinceMs = 0;
-  /** The hashes of each result, in the order of `NewItem`. */
-  readonly #seen = new Uint32Array(HASHES * MEMORY);
+  /** The hashes of each result, in the order of `NewItem`, without `call`. */
+  readonly #seen = new Uint32Array(HASHES * MEMORY).fill(UNUSED);
+  #relapses = 0;
+  #failedCall = 0;
   #next = 0;
   #length = 0;
 
@@ -51,10 +58,11 @@ export class Conversation {
    * run of the same task, and clears the remembered results.
    */
   take({ length, news }: ConversationTurn, nowMs: number): void {
-    if (length < this.#length) this.#seen.fill(0);
+    if (length < this.#length) this.#seen.fill(UNUSED);
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
+    if (hasGrown) this.#countRelapse(news);
     let known = news.length === 0 ? NEW : KNOWN;
     for (const each of news) known = Math.min(known, this.#remember(each));
     if (known < KNOWN) this.resetCounts();
@@ -68,6 +76,15 @@ export class Conversation {
     this.calls = 0;
     this.spentMicros = 0;
     this.isNotified = false;
+  }
+
+  /** The count starts again with a new failure, and when the call that failed succeeds. */
+  #countRelapse(news: readonly NewItem[]): void {
+    const failed = news.findLast(({ failure }) => failure !== 0);
+    if (failed !== undefined) this.#relapses = this.#seen.includes(failed.same) ? this.#relapses + 1 : 0;
+    else if (news.some(({ call }) => call === this.#failedCall)) this.#relapses = 0;
+    this.#failedCall = failed?.call ?? this.#failedCall;
+    this.relapses = failed === undefined ? 0 : this.#relapses;
   }
 
   /** Remembers a result, and returns how well it was already known. */

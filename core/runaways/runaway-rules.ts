@@ -37,7 +37,7 @@ export type RunawayVerdict = {
       readonly rule: 'nothing_new';
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
-      /** False if their results were only like earlier ones, so that they may be work. The act is then a note. */
+      /** False if these calls only had a result like an earlier one, and may be work. The act is then a note. */
       readonly isCertain: boolean;
       readonly spentMicros: number;
       /** For a retry: the time since this call was first sent. */
@@ -122,8 +122,8 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
-    const { calls, alikeCalls, spentMicros, isNotified, sinceMs } = conversation;
-    if (calls < NOTE_AT) return toDoubt(subject, alikeCalls);
+    const { calls, alikeCalls, relapses, spentMicros, isNotified, sinceMs } = conversation;
+    if (calls < NOTE_AT) return toDoubt(subject, Math.max(alikeCalls, relapses));
     const act = calls < HOLD_AT ? 'note' : calls >= STOP_AT && mayStop ? 'stop' : 'hold';
     if (act === 'hold') conversation.isNotified = true;
     if (act === 'stop') conversation.resetCounts();

@@ -13,7 +13,7 @@ export function toNote(
   tool: string | undefined,
 ): string {
   if (!isCertain)
-    return `The last ${calls} calls had results much like earlier ones. If you expect that, go on; if not, do something else.`;
+    return `${calls} calls have had a result much like an earlier one. If you expect that, go on; if not, do something else.`;
   const which = tool === undefined ? '' : ` (\`${tool}\`: always the same)`;
   return `The last ${calls} calls brought nothing new${which}. Do something else, or wait longer between looks.`;
 }

@@ -17,23 +17,29 @@ export type CallResult = {
 const anyOf = (flags: string, ...parts: RegExp[]): RegExp =>
   new RegExp(parts.map(({ source }) => source).join('|'), flags);
 
-/** What changes while nothing happens. */
-const CLOCKS = anyOf(
-  'gi',
+/** The first digit of a number, unless its label makes it a time that is left, or a measurement. */
+const START = /\d(?<![\d.]\d)(?<!(?:\beta|ETA|[Rr]emaining|left|[Ll]atency|mean|median|p\d\d)\D{1,10}\d)/;
+/** What follows that digit in a number that changes while nothing happens. Case matters: 5M is a size. */
+const TICKING = anyOf(
+  '',
   // Times of day; not parts of MAC or IPv6 addresses.
-  /\d(?<![\d.]\d|\w:\d)\d?:\d\d(?::\d\d(?:[.,]\d+)?|(?<=\bat \d\d?:\d\d))(?!:\w|\d)/,
-  // Durations; not a time that is left, nor a measurement.
-  /\d(?<![\w.]\d)(?=[\d.]{0,20} ?[mµnsh])(?<!(?:eta|remaining|latency|mean|median|p\d\d)\W{1,4}\d)(?:\d{0,9}[hm] ?\d){0,2}[\d.]{0,20} ?(?:[mµn]?s|m|h|sec(?:ond)?s?|min(?:ute)?s?)\b(?! left| remaining)/,
+  /(?<!\w:\d)\d?:\d\d(?::\d\d(?:[.,]\d+)?|(?<=\bat \d\d?:\d\d))(?!:\w|\d)/,
+  // Durations.
+  /(?<!\w\d)(?:\d{0,9}[hm] ?\d){0,2}[\d.]{0,20}(?:[mh]| ?(?:[mµn]?s|sec(?:ond)?s?|min(?:ute)?s?))\b(?! left| remaining)/,
   // Numbers that are labelled as times or attempts.
-  /\d(?<=\W\d)(?<=(?:time|stamp|\bts|_at|\bnow|elapsed|took|duration|waited|attempts?|retry|retries|\bpolls?)(?:_?(?:m?s|sec|seconds|count))?\W{1,5}\d)[\d.:]*/,
-  // The end of a progress bar of tqdm, and the head of each output in Codex.
-  /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+/,
+  /(?<=(?:[Tt]ime|stamp|\bts|_at|At|\bnow|[Ee]lapsed|[Tt]ook|[Dd]uration|[Ww]aited|[Aa]ttempts?|[Rr]etr(?:y|ies)|\b[Pp]olls?)(?:_?(?:[Mm]?s|[Ss]ec(?:onds)?|[Cc]ount))?\W{1,5}\d)[\d.:]*/,
 );
+/** The end of a progress bar of tqdm, and the head of each output in Codex. */
+const FRAMES = /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+/;
+const CLOCKS = new RegExp(`${START.source}(?:${TICKING.source})|${FRAMES.source}`, 'g');
 
-/** Ids that name the request rather than what it asked for. */
-const REQUEST_IDS = /(?:req(?:uest)?|trace|correlation|span|ray)[ _-]?id\W{1,5}[\w:=/+-]+|\breq_\w+/gi;
+/** How long a call waits, which does not make it another call. */
+const WAITS = /(?:sleep|timeout|delay)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/gi;
+/** What belongs to one request rather than to what it asked for: its id, a login's nonce, a page's scripts. */
+const REQUEST_IDS =
+  /(?:(?:req(?:uest)?|trace|correlation|span|ray)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+|<script[^<]*/gi;
 /** What a failing program makes up: UUIDs, addresses in memory and temporary paths. */
-const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\da-f-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
+const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
 /** Whatever has an id's label, and paths, addresses and words with digits. Amounts and small numbers remain. */
 const IDS = anyOf(
   'gi',
@@ -54,12 +60,16 @@ const FAILURE = anyOf(
 );
 /** These words make a failure only of a short text that is no record. */
 const FAILURE_WORDS =
-  /\b(?<!\b(?:0|no|without) )(?:\w{0,40}(?:error|exception)|failed|fatal|denied|refused|rejected|forbidden|unauthori[sz]ed|unavailable|invalid|timed out|exceeded|too many|cannot|could not|unable to|not (?:found|allowed|permitted|complete)|no such|hook feedback|limit hit)\b(?!\W{1,3}0\b)/i;
+  /\b(?<!\b(?:0|no|without) )(?:\w{0,40}(?:error|exception)|crash\w*|failed|fatal|denied|refused|rejected|forbidden|unauthori[sz]ed|unavailable|invalid|timed out|exceeded|too many|cannot|could not|unable to|not (?:found|allowed|permitted|complete)|no such|hook feedback|limit hit)\b(?!\W{1,3}0\b)/i;
 /** JSON, or a line of a log. */
 const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 
 /** A lookup that has its answer: this item is missing, or taken. */
 const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|duplicate|taken|out of stock/i;
+/** A search without a hit. */
+const EMPTY = /^\[\]$|\bno (?:\w+ )?(?:results|matches|hits)\b|"(?:hits|results|items|matches)": ?\[\]/i;
+/** An argument in plain words, such as a query. */
+const PROSE = /"\p{L}+(?: \p{L}+){2,30}"/u;
 /** What an agent works with, and does not look up. */
 const MEANS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
@@ -77,13 +87,14 @@ const SHORT = 200;
 const MAX_QUOTES = 32;
 
 /** Takes time in proportion to both lengths, so the caller shortens long texts. */
-export function fingerprintOf({ call, text, isFailure }: CallResult): NewItem {
+export function fingerprintOf({ call: asked, text, isFailure }: CallResult): NewItem {
+  const call = asked.replace(WAITS, '');
   const ends =
     text.length > 2 * END_LENGTH ? `${text.slice(0, END_LENGTH)}\n${text.slice(-END_LENGTH)}` : text;
   if (!isFailure && !readsAsFailure(text, ends)) return ofSuccess(call, text.replace(CLOCKS, ''));
   if (!MISS.test(ends) || MEANS.test(ends)) return ofFailure(call, text, BARRIER.test(ends));
   const same = crc32(withoutNoise(text), crc32(call));
-  return { same, alike: same, failure: 0, wording: 0 };
+  return { call: crc32(call), same, alike: same, failure: 0, wording: 0 };
 }
 
 function readsAsFailure(text: string, ends: string): boolean {
@@ -91,12 +102,18 @@ function readsAsFailure(text: string, ends: string): boolean {
   return text.length <= END_LENGTH && !RECORD.test(text) && FAILURE_WORDS.test(text);
 }
 
-/** Alike are: one long result of different calls, and results of one long call, such as an edit, that differ in numbers. */
+/**
+ * Alike are: empty searches in plain words, one long result of different calls, and results that differ only in numbers
+ * if the call is such a search, or is long and repeated, as an edit.
+ */
 function ofSuccess(call: string, text: string): NewItem {
-  const isLongCall = call.length > SHORT;
-  const rest = text.replace(isLongCall ? /\d+/g : REQUEST_IDS, '');
-  const alike = crc32(rest, rest.length > SHORT && !isLongCall ? 0 : crc32(call));
-  return { same: crc32(text, crc32(call)), alike, failure: 0, wording: 0 };
+  const success = { call: crc32(call), same: crc32(text, crc32(call)), failure: 0, wording: 0 };
+  const isLong = call.length > SHORT;
+  const isSearch = !isLong && PROSE.test(call);
+  if (isSearch && text.length <= SHORT && EMPTY.test(text)) return { ...success, alike: crc32('empty') };
+  const isNumberless = isLong || (isSearch && text.length > SHORT);
+  const rest = text.replace(isNumberless ? /\d+/g : REQUEST_IDS, '');
+  return { ...success, alike: crc32(rest, rest.length > SHORT && !isLong ? 0 : crc32(call)) };
 }
 
 function ofFailure(call: string, text: string, isBarrier: boolean): NewItem {
@@ -109,6 +126,7 @@ function ofFailure(call: string, text: string, isBarrier: boolean): NewItem {
   const isNamed = (id: string): boolean => id.length > 3 && text.includes(id);
   const barsAll = isBarrier && !call.match(IDS)?.slice(0, MAX_QUOTES).some(isNamed);
   return {
+    call: crc32(call),
     same: crc32(cause, crc32(call)),
     alike: crc32(cause.replace(/\d+/g, '')),
     failure: cause.length < SHORT && !barsAll && cause.replace(NO_CAUSE, '') === '' ? 0 : crc32(cause),

@@ -30,7 +30,7 @@ export type ReadTurn = ConversationTurn & {
 type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
 
 /** So much of a call or result, half at each end, is searched for clocks and ids. Between, every character counts. */
-const SEARCHED_LENGTH = 32 * 1_024;
+const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
 /** Each of these steps takes about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
@@ -94,14 +94,14 @@ function* toNews(
   const calls = answer.filter((piece) => piece.kind === 'call');
   const texts: string[] = [];
   for (const { tool, args } of calls) {
-    texts.push(yield* shortened([tool, ...[args].flat().map(toJsonText)]));
+    texts.push(yield* shortened([tool, ...[args].flat().map(toJsonText)], 'call'));
     if (needsPauses) yield;
   }
   const byId = new Map(calls.map(({ id }, at) => [id, texts[at]]));
   // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as new.
   const callOf = (id: string): string => {
     const next = texts.shift();
-    return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH);
+    return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH.call);
   };
   // A message replies to what the model said, unless it only accompanies results.
   const said = calls.length === 0 ? yield* saidIn(answer) : undefined;
@@ -135,24 +135,23 @@ function toJsonText(args: unknown): string {
 
 /** An agent without tool calls writes its thoughts first, and then its action. Only the action counts, if there is one. */
 function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
-  const text = yield* shortened(
-    answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])),
-  );
-  return text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));
+  const text = answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])).join('\n');
+  return yield* shortened([text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)))], 'call');
 }
 
 /** Joins texts. The middle of a long one is replaced by its CRC-32, in letters, which nothing takes for a clock or an id. */
-function* shortened(texts: readonly string[]): Steps<string> {
+function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH = 'result'): Steps<string> {
   const text = texts.join('\n');
-  if (text.length <= SEARCHED_LENGTH) return text;
-  const middle = text.slice(SEARCHED_LENGTH / 2, -SEARCHED_LENGTH / 2);
+  const end = SEARCHED_LENGTH[of] / 2;
+  if (text.length <= 2 * end) return text;
+  const middle = text.slice(end, -end);
   let checksum = 0;
   for (let from = 0; from < middle.length; from += HASH_STEP_LENGTH) {
     checksum = crc32(middle.slice(from, from + HASH_STEP_LENGTH), checksum);
     yield;
   }
   const letters = String(checksum).replace(/\d/g, (digit) => 'ghijklmnop'.charAt(Number(digit)));
-  return `${text.slice(0, SEARCHED_LENGTH / 2)} ${letters} ${text.slice(-SEARCHED_LENGTH / 2)}`;
+  return `${text.slice(0, end)} ${letters} ${text.slice(-end)}`;
 }
 
 // Hashes a user's first message. The hash identifies the conversation in stored quarantines, so its value must never

@@ -41,11 +41,21 @@ describe('nothing new', () => {
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
       .at(-1);
     expect(verdict?.rule === 'nothing_new' && toNote(verdict, 'test')).toBe(
-      'The last 8 calls had results much like earlier ones. If you expect that, go on; if not, do something else.',
+      '8 calls have had a result much like an earlier one. If you expect that, go on; if not, do something else.',
     );
   });
 
-  it('counts from 0 after such a result', () => {
+  it('notes a failure that comes back between new results, unless its call succeeds in between', () => {
+    const between = (call: string): HashedCall[] =>
+      range(36).map((length) => {
+        const news = [fingerprintOf({ call, text: `done ${length}`, isFailure: false })];
+        return length % 2 ? { ...CALL, turn: { length, news } } : turn(length, 'Error: red');
+      });
+    expect(acts(between('edit'))).toBe(`${'.'.repeat(17)}n${'.'.repeat(15)}n..`);
+    expect(acts(between('look'))).toBe('.'.repeat(36));
+  });
+
+  it('counts from 0 after a result that is only like earlier ones', () => {
     const failing = range(24).map((length) => turn(length, `${Math.ceil(length / 6)} failed`));
     expect(acts(failing)).toMatch(/^[.n]+$/);
   });

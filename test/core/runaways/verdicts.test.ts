@@ -11,7 +11,10 @@ const range = (length: number): number[] => Array.from({ length }, (_, at) => at
 
 /** It brings the same result each time, but for `change`. */
 function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
-  return { ...CALL, turn: { length, news: [{ same: 5, alike: 6, failure: 0, wording: 0, ...change }] } };
+  return {
+    ...CALL,
+    turn: { length, news: [{ call: 7, same: 5, alike: 6, failure: 0, wording: 0, ...change }] },
+  };
 }
 
 const by = (agent: number, call = CALL): HashedCall => ({

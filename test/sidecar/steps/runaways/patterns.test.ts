@@ -1,0 +1,120 @@
+// Healthy and looping agents, read from their requests and judged by the rules. The docs publish the outcomes.
+
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { RunawayRules } from '../../../../core/runaways/runaway-rules.ts';
+import { turns as anthropic } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
+import { turns as gemini } from '../../../../sidecar/protocol/gemini/generate/endpoint.ts';
+import { turns as chat } from '../../../../sidecar/protocol/openai/chat/turns.ts';
+import { turns as responses } from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
+import { readTurn } from '../../protocol/turn-of.ts';
+import { HEALTHY } from './patterns/healthy.ts';
+import { LOOPING } from './patterns/looping.ts';
+import type { PatternTurn } from './patterns/pattern.ts';
+
+const DIALECTS = { anthropic, chat, responses, gemini };
+type Dialect = keyof typeof DIALECTS;
+
+const replyOf = (content: string | undefined): object[] => (content ? [{ role: 'user', content }] : []);
+
+/** Only Anthropic's and Gemini's requests flag failures. */
+const REQUESTS: Record<Dialect, (turn: PatternTurn) => object> = {
+  anthropic: ({ says, calls = [], user }) => ({
+    messages: [
+      {
+        role: 'assistant',
+        content: [
+          { type: 'text', text: says },
+          ...calls.map(({ tool, args }, at) => ({ type: 'tool_use', id: `c${at}`, name: tool, input: args })),
+        ],
+      },
+      {
+        role: 'user',
+        content: calls.map(({ result, isError }, at) => ({
+          type: 'tool_result',
+          tool_use_id: `c${at}`,
+          content: result,
+          is_error: isError,
+        })),
+      },
+      ...replyOf(user),
+    ],
+  }),
+  chat: ({ says, calls = [], user }) => ({
+    messages: [
+      {
+        role: 'assistant',
+        content: says,
+        tool_calls: calls.map(({ tool, args }, at) => ({
+          id: `c${at}`,
+          function: { name: tool, arguments: JSON.stringify(args) },
+        })),
+      },
+      ...calls.map(({ result }, at) => ({ role: 'tool', tool_call_id: `c${at}`, content: result })),
+      ...replyOf(user),
+    ],
+  }),
+  responses: ({ says, calls = [], user }) => ({
+    input: [
+      { role: 'assistant', content: says },
+      ...calls.map(({ tool, args }, at) => ({
+        type: 'function_call',
+        call_id: `c${at}`,
+        name: tool,
+        arguments: JSON.stringify(args),
+      })),
+      ...calls.map(({ result }, at) => ({ type: 'function_call_output', call_id: `c${at}`, output: result })),
+      ...replyOf(user),
+    ],
+  }),
+  gemini: ({ says, calls = [], user }) => ({
+    contents: [
+      {
+        role: 'model',
+        parts: [{ text: says }, ...calls.map(({ tool, args }) => ({ functionCall: { name: tool, args } }))],
+      },
+      {
+        role: 'user',
+        parts: calls.map(({ result, isError }) => ({
+          functionResponse: { response: { [isError ? 'error' : 'output']: result } },
+        })),
+      },
+      { role: 'user', parts: user ? [{ text: user }] : [] },
+    ],
+  }),
+};
+
+/** The act at each call. Requests hold only their last turn, because no more is read. */
+function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: number): (string | undefined)[] {
+  const rules = new RunawayRules();
+  return Array.from({ length: calls }, (_, at) => {
+    const { news = [] } =
+      readTurn(Buffer.from(JSON.stringify(REQUESTS[api](pattern(at)))), DIALECTS[api]) ?? {};
+    expect(news).not.toEqual([]);
+    const turn = { length: at + 1, news };
+    return rules.judge({ conversation: 1, target: 1, turn, lineage: undefined }, 0, true)?.act;
+  });
+}
+
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('in %s', (api) => {
+  it('no healthy pattern gets a note, a hold or a stop in 60 calls', () => {
+    const met = Object.entries(HEALTHY).filter(([, pattern]) => play(pattern, api, 60).some(Boolean));
+    expect(met.map(([name]) => name)).toEqual([]);
+  });
+
+  it('28 of 30 loops get at least a note within 20 calls, each as the docs say', () => {
+    const rows = Object.entries(LOOPING).map(([name, pattern]) => {
+      const acts = play(pattern, api, 20);
+      return {
+        name,
+        firsts: ['note', 'hold', 'stop'].map((act) => acts.indexOf(act) + 1 || '-').join(' | '),
+      };
+    });
+    const table = [...Map.groupBy(rows, ({ firsts }) => firsts)]
+      .map(([firsts, group]) => `| ${group.map(({ name }) => name).join('; ')} | ${firsts} |`)
+      .join('\n');
+    const page = readFileSync(new URL('../../../../docs/project/performance.md', import.meta.url), 'utf8');
+    expect(/^\| loop \|.*\n.*\n((?:\|.*\n)*)/m.exec(page)?.[1]).toBe(`${table}\n`);
+    expect(rows.filter(({ firsts }) => /\d/.test(firsts)).length).toBeGreaterThanOrEqual(28);
+  });
+});
