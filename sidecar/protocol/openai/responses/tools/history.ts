@@ -20,22 +20,24 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   if (!Array.isArray(given) || !given.every(isMap)) return;
   const input: JsonObject[] = [];
   const pieces: Piece[] = [];
-  const addAnswers = (): void => {
-    for (const { parts, withheld: calls } of toAnswers(pieces.splice(0), { isCall, signatureOf })) {
-      const restored = new Set(calls.map(({ part }) => part));
-      for (const part of parts)
-        if (isNotice(part)) addForgotten(input, part);
-        else input.push(restored.has(part) ? fitCall(part, input) : part);
-      input.push(...calls.map(({ result }) => result));
-    }
-  };
   for (const item of given) {
-    if (isOfAgent(item)) addAnswers();
-    if (isOfAgent(item)) input.push(item);
-    else pieces.push(...restoreItem(item, withheld));
+    if (isOfAgent(item)) {
+      addAnswers(input, pieces.splice(0));
+      input.push(item);
+    } else pieces.push(...restoreItem(item, withheld));
   }
-  addAnswers();
+  addAnswers(input, pieces);
   request.set('input', input);
+}
+
+function addAnswers(input: JsonObject[], pieces: readonly Piece[]): void {
+  for (const { parts, withheld } of toAnswers(pieces, { isCall, signatureOf })) {
+    const restored = new Set(withheld.map(({ part }) => part));
+    for (const part of parts)
+      if (isNotice(part)) addForgotten(input, part);
+      else input.push(restored.has(part) ? fitCall(part, input) : part);
+    input.push(...withheld.map(({ result }) => result));
+  }
 }
 
 function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
