@@ -17,7 +17,7 @@ export class HttpServer {
   constructor(handler: RequestHandler, bounds: ServerBounds) {
     this.#bounds = bounds;
     this.#server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) =>
-      this.accept((onBytes) => takeOver(socket, onBytes), handler),
+      this.accept((onBytes, nextRoom) => takeOver(socket, onBytes, nextRoom), handler),
     );
   }
 

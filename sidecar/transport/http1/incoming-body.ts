@@ -27,6 +27,9 @@ export class IncomingBody {
   #pieces: Buffer[] = [];
   /** The number of leading pieces that were already joined. */
   #joined = 0;
+  /** If set, the buffered bytes are at its start, the rest of the body fills it, and only the first piece is listed. */
+  #whole: Buffer | undefined;
+  #hasTaken = false;
   #waitingBytes = 0;
   #roomBytes = READ_AHEAD_BYTES;
   #isComplete = false;
@@ -59,6 +62,11 @@ export class IncomingBody {
     return !this.#isComplete && this.#waitingBytes > this.#roomBytes;
   }
 
+  /** Where the next bytes belong, if that is known. Bytes that are read into it are not copied. */
+  get room(): Buffer | undefined {
+    return this.#isComplete ? undefined : this.#whole?.subarray(this.#waitingBytes);
+  }
+
   /**
    * Requests the body, and reads until more than `roomBytes` are buffered. Calls `watcher` now and whenever more
    * arrives; it replaces any previous watcher. If the client disconnects, only the response is notified.
@@ -68,6 +76,7 @@ export class IncomingBody {
     this.#isWithheld = false;
     this.#watcher = watcher;
     this.#roomBytes = roomBytes;
+    if (!this.#isComplete && !this.#hasTaken) this.#whole ??= this.#allocateWhole();
     this.#source.adjustFlow();
     watcher();
   }
@@ -90,7 +99,9 @@ export class IncomingBody {
   /** Like `take`. The first step takes the pieces, and the later steps join them. */
   *takeInSteps(): Steps<Buffer> {
     const length = this.#waitingBytes;
-    const pieces = this.#pieces;
+    const pieces = this.#whole === undefined ? this.#pieces : [this.#whole.subarray(0, length)];
+    this.#whole = undefined;
+    this.#hasTaken = true;
     this.#pieces = [];
     this.#joined = 0;
     this.#waitingBytes = 0;
@@ -108,13 +119,30 @@ export class IncomingBody {
   /** Called by the connection with the bytes that have arrived. */
   push(data: Buffer, isLast: boolean): void {
     countBuffer(data, this.#waitingBytes);
+    const whole = this.#whole;
+    if (whole !== undefined && data.buffer !== whole.buffer) data.copy(whole, this.#waitingBytes);
+    if (whole === undefined || this.#waitingBytes === 0) this.#list(data, isLast);
+    this.#waitingBytes += data.length;
+    this.#isComplete = isLast;
+    this.#watcher?.();
+  }
+
+  /** One buffer for a large body that has a length and may be buffered whole. Its pages take memory once written. */
+  #allocateWhole(): Buffer | undefined {
+    const { framing } = this;
+    if (framing === 'chunked' || framing <= READ_AHEAD_BYTES || framing > this.#roomBytes) return undefined;
+    const whole = Buffer.allocUnsafeSlow(framing);
+    let at = 0;
+    for (const piece of this.#pieces) at += piece.copy(whole, at);
+    this.#pieces = at === 0 ? [] : [whole.subarray(0, at)];
+    return whole;
+  }
+
+  #list(data: Buffer, isLast: boolean): void {
     // Copy a few bytes between much framing. Otherwise they would retain the whole read buffer.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);
     if (this.#pieces.length - this.#joined >= MAX_PIECES) this.#joinSmallPieces();
-    this.#waitingBytes += data.length;
-    this.#isComplete = isLast;
-    this.#watcher?.();
   }
 
   #joinSmallPieces(): void {

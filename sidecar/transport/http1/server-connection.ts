@@ -58,7 +58,10 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   #receive: ((bytes: Buffer) => void) | undefined;
 
   constructor(open: OpenSocket, id: number, handler: RequestHandler, bounds: ServerBounds) {
-    const socket = open((bytes) => (this.#receive ? this.#receive(bytes) : this.#read(bytes)));
+    const socket = open(
+      (bytes) => (this.#receive ? this.#receive(bytes) : this.#read(bytes)),
+      () => this.#current?.body.room,
+    );
     this.socket = socket;
     this.idleMs = bounds.idleMs;
     this.deadlineMs = uptimeMs() + bounds.headMs;

@@ -14,27 +14,36 @@ const SLAB_BYTES = 8 * 1_024;
 let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsedBytes = 0;
 
-/** Creates the `onread` option of a socket. `onBytes` replaces `data` events, and owns the bytes that it gets. */
-export function readsFor(onBytes: (bytes: Buffer) => void): OnReadOpts {
+/** Replaces `data` events, and owns the bytes that it gets. */
+type OnBytes = (bytes: Buffer) => void;
+
+/** Asked after each read for a place, not empty, into which the next one goes without a copy. */
+type NextRoom = () => Buffer | undefined;
+
+/** Creates the `onread` option of a socket. */
+export function readsFor(onBytes: OnBytes, nextRoom?: NextRoom): OnReadOpts {
+  let room: Buffer | undefined;
+  const toBuffer = (): Buffer => {
+    room = nextRoom?.();
+    return room ?? SHARED;
+  };
   return {
-    buffer: SHARED,
+    buffer: nextRoom === undefined ? SHARED : toBuffer,
     callback: (length) => {
-      const bytes = allocate(length);
-      SHARED.copy(bytes, 0, 0, length);
-      onBytes(bytes);
+      onBytes(room?.subarray(0, length) ?? copyShared(length));
       return true;
     },
   };
 }
 
 /** Gives the socket of a connection, whose bytes then go to `onBytes`. */
-export type OpenSocket = (onBytes: (bytes: Buffer) => void) => Socket;
+export type OpenSocket = (onBytes: OnBytes, nextRoom?: NextRoom) => Socket;
 
 /** Like `takeOver`, for a paused connection of which `first`, and nothing else, has been read. */
 export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
-  return (onBytes) => {
+  return (onBytes, nextRoom) => {
     queueMicrotask(() => onBytes(first));
-    return takeOver(accepted, onBytes);
+    return takeOver(accepted, onBytes, nextRoom);
   };
 }
 
@@ -42,13 +51,19 @@ export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
  * Moves a connection that a server accepted with `pauseOnConnect` to a new socket that reads into the shared buffer.
  * The server no longer counts the connection.
  */
-export function takeOver(accepted: Socket, onBytes: (bytes: Buffer) => void): Socket {
+export function takeOver(accepted: Socket, onBytes: OnBytes, nextRoom?: NextRoom): Socket {
   // Node's server has no `onread` option. It creates its own sockets from a handle in this way.
   const owner = accepted as Socket & { _handle: SocketConstructorOpts['handle'] | null };
   const handle = owner._handle ?? undefined;
   owner._handle = null;
   accepted.destroy();
-  return new Socket({ handle, onread: readsFor(onBytes) });
+  return new Socket({ handle, onread: readsFor(onBytes, nextRoom) });
+}
+
+function copyShared(length: number): Buffer {
+  const bytes = allocate(length);
+  SHARED.copy(bytes, 0, 0, length);
+  return bytes;
 }
 
 function allocate(length: number): Buffer {

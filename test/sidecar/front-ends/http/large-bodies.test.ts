@@ -1,5 +1,6 @@
 // Bodies that are read and sent in slices.
 
+import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readParsedBody } from '../../../../sidecar/front-ends/http/parsed-body.ts';
@@ -73,6 +74,33 @@ it('the buffers of large bodies are freed before they start a full collection', 
     mostBytes = Math.max(mostBytes, process.memoryUsage().arrayBuffers - before);
   }
   expect(mostBytes).toBeLessThan(24 * MIB);
+});
+
+it.each([
+  0, 1, 2,
+])('a body with a length is read into one buffer, if %i pieces came before it was wanted', (early) => {
+  const sent = randomBytes(MIB);
+  const body = incoming(MIB);
+  for (let at = 0; at < early; at += 1) body.push(sent.subarray(10 * at, 10 * at + 10), false);
+  body.watch(() => undefined, MIB);
+  body.push(sent.subarray(10 * early, 100), false);
+  const room = body.room ?? Buffer.alloc(0);
+  sent.copy(room, 0, 100);
+  body.push(room, true);
+  expect(body.room).toBeUndefined();
+  const taken = body.take();
+  expect(taken.buffer).toBe(room.buffer);
+  expect(taken.equals(sent)).toBe(true);
+});
+
+it('a body that was to be read whole can still flow on in pieces', () => {
+  const body = incoming(MIB);
+  body.watch(() => undefined, MIB);
+  body.push(Buffer.from('first'), false);
+  const first = [String(body.peek()), String(body.take())];
+  body.watch(() => undefined, MIB);
+  body.push(Buffer.from('second'), false);
+  expect([...first, String(body.take())]).toEqual(['first', 'first', 'second']);
 });
 
 function incoming(framing: number): IncomingBody {

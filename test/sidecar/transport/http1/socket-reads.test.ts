@@ -8,12 +8,14 @@ import { takeOver } from '../../../../sidecar/transport/http1/socket-reads.ts';
 import { until } from '../../until.ts';
 
 /** A connection that was taken over, its peer, and the reads so far. */
-async function open(): Promise<{ socket: Socket; peer: Socket; reads: Buffer[] }> {
+async function open(
+  nextRoom?: () => Buffer | undefined,
+): Promise<{ socket: Socket; peer: Socket; reads: Buffer[] }> {
   const server = createServer({ pauseOnConnect: true });
   const peer = connect(await listen(server, '127.0.0.1', 0), '127.0.0.1');
   const [accepted] = await once(server, 'connection');
   const reads: Buffer[] = [];
-  const socket = takeOver(accepted, (bytes) => reads.push(bytes));
+  const socket = takeOver(accepted, (bytes) => reads.push(bytes), nextRoom);
   server.close();
   onTestFinished(() => {
     peer.destroy();
@@ -35,6 +37,15 @@ describe('what is read', () => {
     expect(Buffer.concat(reads).equals(Buffer.concat(sent))).toBe(true);
     for (const read of reads)
       expect(read.buffer.byteLength).toBeLessThanOrEqual(Math.max(8_192, read.length));
+  });
+
+  it('goes straight into the room that its reader gives, and no further', async () => {
+    const room = Buffer.alloc(5);
+    const rooms = [room];
+    const { peer, reads } = await open(() => rooms.pop());
+    peer.write('firstsecond');
+    await until(() => reads.join(' ') === 'first second', Boolean);
+    expect(String(room)).toBe('first');
   });
 
   it('waits during a pause, also one that follows a resume at once', async () => {
