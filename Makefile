@@ -255,10 +255,11 @@ build-bench: build
 	@touch $@
 
 BENCH_PEERS = .cache/proof/envoy/.installed $(if $(shell PATH="$$PATH:/usr/sbin" command -v nginx),,.cache/nginx/.installed)
+BENCH_PEERS += $(if $(filter litellm,$(SKIP)),,$(if $(filter turn,$(or $(ONLY),turn)),.cache/proof/litellm/.installed))
 
 # A peer that fails to install is reported as left out.
 .PHONY: bench
-bench: build-bench ## measure against Envoy, nginx and Node, and write bench/results.md; ONLY=proxy selects one benchmark, WRITE=0 only prints
+bench: build-bench ## measure against Envoy, nginx, Node and LiteLLM, and write bench/results.md; ONLY=turn selects one benchmark, WRITE=0 only prints
 	-@$(MAKE) --no-print-directory --silent --keep-going $(BENCH_PEERS)
 	@$(NODE) bench/main.ts $(ONLY) $(if $(filter 0,$(WRITE)),,--write)
 
@@ -303,6 +304,7 @@ RATELIMIT := v1.4.1-0.20260122083618-3fb702589d36
 
 PROOF_WANTS = $(findstring $(1),$(or $(ONLY),$(1)))
 PROOF_PEERS = $(patsubst %,.cache/proof/%/.installed,$(call PROOF_WANTS,litellm) $(if $(call PROOF_WANTS,envoy),envoy ratelimit))
+BENCH_PEERS += $(if $(filter litellm,$(SKIP)),,$(if $(filter turn,$(or $(ONLY),turn)),.cache/proof/litellm/.installed))
 
 # A peer that fails to install is reported as not run.
 .PHONY: proof

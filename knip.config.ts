@@ -20,6 +20,7 @@ export default {
         'bench/proof/main.ts',
         'bench/soak/main.ts',
         'bench/apis/sample-upstream.ts',
+        'bench/turn/provider.ts',
         'scripts/*.ts',
         'test/**/*.test.ts',
         'test/**/main.ts',

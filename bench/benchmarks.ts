@@ -5,6 +5,7 @@ const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
 
 /** The benchmarks that `make bench` runs. */
 export const SIDECAR = [
+  'turn',
   ...HTTP,
   'apis',
   'capture',

@@ -1,6 +1,7 @@
 // The performance targets, by the name of the ratio. A ratio without a target is printed for information only.
 
 import { SAMPLES } from './apis/samples.ts';
+import { TURN_APIS } from './turn/apis.ts';
 
 /** A bound on a ratio. */
 export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };
@@ -11,8 +12,13 @@ const OF_APIS = SAMPLES.map(({ name, pieces }): [string, Target] => [
   { kind: 'at most', value: pieces.length > 1 ? 0.9 : 0.75 },
 ]);
 
+const OF_TURNS = TURN_APIS.flatMap(({ name }): [string, Target][] => [
+  [`turn_${name}_cpu_vs_envoy`, { kind: 'at most', value: 2 }],
+  [`turn_${name}_6mb_vs_600kb`, { kind: 'at most', value: 10 }],
+]);
+
 export const TARGETS: Readonly<Record<string, Target>> = {
-  ...Object.fromEntries(OF_APIS),
+  ...Object.fromEntries([...OF_TURNS, ...OF_APIS]),
   cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
   runaways_cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
   cpu_per_call_vs_undici: { kind: 'at most', value: 0.75 },

@@ -10,7 +10,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type PinnedProcess, removingAtStop, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
 import { newPort } from '../proof/ports.ts';
 
-const START_MS = 10_000;
+/** LiteLLM takes tens of seconds on a busy machine. */
+const START_MS = 120_000;
 /** Short, because it adds to the measured start time. */
 const POLL_MS = 2;
 
@@ -27,7 +28,9 @@ export type ConfiguredProxy = {
   /** The advice to print if no candidate runs. */
   readonly fix: string;
   readonly fileName: string;
-  words(file: string): readonly string[];
+  /** Added to its environment. */
+  readonly variables?: Readonly<Record<string, string>>;
+  words(file: string, port: number): readonly string[];
   configuration(site: Site): string;
 };
 
@@ -47,16 +50,23 @@ export function findInstallation(proxy: ConfiguredProxy): Installation | undefin
 }
 
 /** Resolves when the proxy listens; `firstLine` is its URL. Rejects if it is not installed. */
-export async function startConfigured(proxy: ConfiguredProxy, upstream: Upstream): Promise<PinnedProcess> {
+export async function startConfigured(
+  proxy: ConfiguredProxy,
+  upstream: Upstream,
+  env: NodeJS.ProcessEnv,
+): Promise<PinnedProcess> {
   const program = findInstallation(proxy)?.program;
   if (program === undefined) throw new Error(`${proxy.programs[0]} is not installed: ${proxy.fix}`);
   const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
   const port = await newPort();
   const file = join(directory, proxy.fileName);
   writeFileSync(file, proxy.configuration({ directory, port, upstream }));
-  // Neither Envoy nor nginx prints its address or announces that it listens.
+  // None of them prints its address as its first line.
   const announce = ['sh', '-c', 'echo "$0"; exec "$@"', `http://127.0.0.1:${port}`];
-  const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file)]);
+  const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file, port)], {
+    ...env,
+    ...proxy.variables,
+  });
   const deadlineMs = performance.now() + START_MS;
   while (!(await isListening(port))) {
     if (performance.now() > deadlineMs) throw new Error(`${program} does not listen`);

@@ -5,9 +5,10 @@ import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from '../pin
 import { findInstallation, startConfigured, type Upstream } from './configured-proxy.ts';
 import { ENVOY } from './envoy.ts';
 import { RUNAWAY_POLICIES, startFlyball } from './flyball.ts';
+import { LITELLM } from './litellm.ts';
 import { NGINX } from './nginx.ts';
 
-export type PeerName = 'direct' | 'nginx' | 'envoy' | 'undici' | 'flyball' | 'flyball+runaways';
+export type PeerName = 'direct' | 'nginx' | 'envoy' | 'litellm' | 'undici' | 'flyball' | 'flyball+runaways';
 
 /** One way to the upstream. */
 export type Peer = {
@@ -26,17 +27,17 @@ export type Setting = {
   readonly tls?: { readonly certificateFile: string; readonly keyFile: string };
 };
 
-const CONFIGURED = { nginx: NGINX, envoy: ENVOY };
+const CONFIGURED = { nginx: NGINX, envoy: ENVOY, litellm: LITELLM };
 
 /** The path of one of our programs in compiled form. Stripping types at startup would add to a peer's memory. */
 export function compiled(path: string): string {
   return fileURLToPath(new URL(`../../dist/bench/${path}`, import.meta.url));
 }
 
-/** The peers among `names` that can run here. Prints the versions of Envoy and nginx, or that they are skipped. */
+/** The peers among `names` that can run here. Prints the versions of others' proxies, or that they are skipped. */
 export function installedPeers(names: readonly PeerName[]): readonly PeerName[] {
   return names.filter((name) => {
-    if (name !== 'nginx' && name !== 'envoy') return true;
+    if (name !== 'nginx' && name !== 'envoy' && name !== 'litellm') return true;
     const version = findInstallation(CONFIGURED[name])?.version;
     console.log(
       version === undefined ? `${name} is left out: ${CONFIGURED[name].fix}` : `${name} ${version}`,
@@ -93,7 +94,7 @@ export async function startPeer(
     case 'flyball+runaways':
       return toPeer(await startFlyball(`${origin}/v1`, env, RUNAWAY_POLICIES), '/openai/v1');
     default:
-      return toPeer(await startConfigured(CONFIGURED[name], upstream));
+      return toPeer(await startConfigured(CONFIGURED[name], upstream, env));
   }
 }
 

@@ -17,7 +17,7 @@ const PYTHON = installedPath('litellm', 'bin/python');
 const TOKENS_PER_DOLLAR = 10_000;
 
 /** Follows LiteLLM's production checklist, without telemetry and without downloading any lists. */
-const ENV = {
+export const LITELLM_ENV = {
   LITELLM_MODE: 'PRODUCTION',
   LITELLM_LOG: 'ERROR',
   LITELLM_TELEMETRY_DISABLED: 'true',
@@ -63,7 +63,7 @@ async function proxy(name: string, config: string, redisPort: number): Promise<I
       installedPath('litellm', 'bin/litellm'),
       ...['--config', config, '--host', '127.0.0.1', '--port', `${port}`],
     ],
-    env: { ...ENV, REDIS_HOST: '127.0.0.1', REDIS_PORT: `${redisPort}` },
+    env: { ...LITELLM_ENV, REDIS_HOST: '127.0.0.1', REDIS_PORT: `${redisPort}` },
     port,
     readyPath: '/health/readiness',
     baseUrl: () => `http://127.0.0.1:${port}/v1`,

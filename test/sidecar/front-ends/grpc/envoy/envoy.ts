@@ -44,7 +44,7 @@ export async function startEnvoy(grpcTarget: string, edit = (text: string) => te
     folder.remove();
   });
   const envoy = await startProgram(
-    { name: 'envoy', program, words: ENVOY.words('envoy.yaml'), port },
+    { name: 'envoy', program, words: ENVOY.words('envoy.yaml', port), port },
     folder.path,
   );
   onTestFinished(() => envoy.kill());

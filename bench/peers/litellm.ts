@@ -1,0 +1,32 @@
+// LiteLLM's proxy at its cheapest: one worker that forwards, without keys, limits, Redis or a database.
+
+import { installedPath } from '../proof/installed.ts';
+import { LITELLM_ENV } from '../proof/litellm/litellm.ts';
+import { TURN_APIS } from '../turn/apis.ts';
+import type { ConfiguredProxy, Site } from './configured-proxy.ts';
+
+export const LITELLM: ConfiguredProxy = {
+  programs: [installedPath('litellm', 'bin/python')],
+  // `litellm --version` would take as long as a start.
+  versionFlag: '-cimport importlib.metadata as m; print(m.version("litellm"))',
+  fix: '`make .cache/proof/litellm/.installed` installs it, or says why not',
+  fileName: 'litellm.yaml',
+  variables: LITELLM_ENV,
+  words: (file, port) => [
+    installedPath('litellm', 'bin/litellm'),
+    ...['--config', file, '--host', '127.0.0.1', '--port', `${port}`],
+  ],
+  configuration,
+};
+
+function configuration({ upstream: { origin } }: Site): string {
+  const models = TURN_APIS.map(({ provider, model }) => ({
+    model_name: model,
+    litellm_params: {
+      model: `${provider}/${model}`,
+      api_base: provider === 'openai' ? `${origin}/v1` : origin,
+      api_key: 'sk-provider',
+    },
+  }));
+  return JSON.stringify({ model_list: models });
+}

@@ -1,0 +1,105 @@
+// An agent that sends its whole conversation in each turn, and adds the answer and a tool's result to it.
+
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { Agent, type IncomingMessage, request } from 'node:http';
+import { finished } from 'node:stream/promises';
+import { argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from './workload.ts';
+
+/** With the answer, a turn adds 9 KB. */
+const RESULT_BYTES = 7_300;
+
+export class Conversation {
+  readonly #api: TurnApi;
+  readonly #url: URL;
+  readonly #words: Buffer;
+  readonly #session = randomUUID();
+  readonly #agent = new Agent({ keepAlive: true });
+  /** A request is `#settled`, `#latest` and `#end`. Only `#settled` is repeated byte for byte by the next one. */
+  readonly #settled: Buffer[];
+  #latest: { readonly callId: string; readonly result: string } | undefined;
+  readonly #end: Buffer;
+
+  /** `base` is the provider's URL at a proxy. The first request has at least `startBytes`. */
+  constructor(api: TurnApi, base: string, startBytes = 0) {
+    this.#api = api;
+    this.#words = Buffer.from(api.wordEvents.join(''));
+    this.#url = new URL(base + api.path);
+    const [start = '', end = ''] = JSON.stringify(api.request(this.#session)).split(`,"${HISTORY}"`);
+    this.#settled = [Buffer.from(start)];
+    this.#end = Buffer.from(end);
+    while (sizeOf(this.#body()) < startBytes) this.#add(`call_old${this.#settled.length}`);
+  }
+
+  /** Takes turns, one after the other. Rejects unless each answer is whole. */
+  async talk(turns: number): Promise<void> {
+    for (let turn = 0; turn < turns; turn++) this.#add(this.#readCallId(await this.#send()));
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  #add(callId: string): void {
+    this.#settled.push(this.#toMessages(false));
+    this.#latest = { callId, result: sourceCode(callId, RESULT_BYTES) };
+  }
+
+  #toMessages(isLatest: boolean): Buffer {
+    const messages = this.#latest
+      ? this.#api.exchange(this.#latest.callId, this.#latest.result, isLatest)
+      : [];
+    return Buffer.from(messages.map((message) => `,${JSON.stringify(message)}`).join(''));
+  }
+
+  #body(): readonly Buffer[] {
+    return [...this.#settled, this.#toMessages(true), this.#end];
+  }
+
+  async #send(): Promise<Buffer> {
+    const body = this.#body();
+    const headers = {
+      'content-type': 'application/json',
+      'content-length': sizeOf(body),
+      ...this.#api.headers(this.#session),
+    };
+    const sent = request(this.#url, { method: 'POST', agent: this.#agent, headers });
+    for (const piece of body) sent.write(piece);
+    const response: IncomingMessage = (await once(sent.end(), 'response'))[0];
+    const pieces: Buffer[] = [];
+    await finished(response.on('data', (piece: Buffer) => pieces.push(piece)));
+    const answer = Buffer.concat(pieces);
+    if (response.statusCode !== 200)
+      throw new Error(`${this.#url}: ${response.statusCode} ${answer.subarray(0, 500)}`);
+    return answer;
+  }
+
+  #readCallId(answer: Buffer): string {
+    // Parsing every event would saturate the core of the load. It is needed only where a proxy writes them anew.
+    const wordsAt = answer.indexOf(this.#words.subarray(0, 200));
+    const wordsEnd = wordsAt + this.#words.length;
+    const said = answer.subarray(wordsAt, wordsEnd).equals(this.#words)
+      ? TEXT + this.#readDeltas(answer.subarray(wordsEnd))
+      : this.#readDeltas(answer);
+    const callId = /call_\d+/.exec(said)?.[0] ?? '';
+    if (said !== TEXT + argumentsOf(callId) || !answer.includes(this.#api.endMark))
+      throw new Error(`${this.#url}: the answer is not whole; it ends with: ${answer.subarray(-500)}`);
+    return callId;
+  }
+
+  #readDeltas(events: Buffer): string {
+    return (
+      events
+        .toString()
+        .split('\n')
+        .filter((line) => line.startsWith('data: {'))
+        // Each API knows the type of its own provider's events.
+        .map((line) => this.#api.readDelta(JSON.parse(line.slice('data: '.length)) as never))
+        .join('')
+    );
+  }
+}
+
+function sizeOf(pieces: readonly Buffer[]): number {
+  return pieces.reduce((bytes, piece) => bytes + piece.length, 0);
+}

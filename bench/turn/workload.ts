@@ -1,0 +1,69 @@
+// What an agent and its model say in every API: the prompt, the tools, and the words of an answer.
+
+/** One API, as a coding agent and its provider speak it. */
+export type TurnApi<Event = never> = {
+  readonly name: string;
+  /** Its route in a sidecar is `/<provider><path>`. */
+  readonly provider: 'anthropic' | 'openai';
+  readonly path: string;
+  readonly model: string;
+  headers(session: string): Readonly<Record<string, string>>;
+  /** A request whose list of messages ends with `HISTORY`. */
+  request(session: string): object;
+  /** The messages that an answer and its tool's result add. `isLatest` is false once a later turn follows. */
+  exchange(callId: string, result: string, isLatest: boolean): readonly object[];
+  /** The events before the words, one for each of `WORDS`, and those after them, which call a tool. */
+  opening(inputTokens: number): string;
+  readonly wordEvents: readonly string[];
+  closing(callId: string, inputTokens: number): string;
+  /** What the data of an event adds to the text or to the tool's arguments. */
+  readDelta(event: Event): string | null | undefined;
+  /** Found only in the last event of a stream. */
+  readonly endMark: string;
+};
+
+/** Stands for the messages of all turns so far. */
+export const HISTORY = '<history>';
+export const TASK = 'Mend the build.';
+export const OUTPUT_TOKENS = 620;
+/** The part of a prompt's tokens that the provider's cache lacks. */
+export const FRESH_TOKENS = 2_200;
+
+const PHRASE =
+  'The| build| fails| because| `|read|Config|`| expects| "|strict|"| —| so| I| will| check| that| file|.\n\n';
+/** The 300 pieces of an answer's text. */
+export const WORDS = Array.from({ length: 15 }, () => PHRASE.split('|')).flat();
+export const TEXT = WORDS.join('');
+
+/** About `bytes` of code, once escaped in JSON. Each `name` gives another text. */
+export function sourceCode(name: string, bytes: number): string {
+  const line = (at: number): string =>
+    `\tconst part${at} = read("${name}/${at}.ts", { strict: true }); // ${at % 16 ? 'keeps the order' : 'Größe → 大小'}\n`;
+  const lineBytes = JSON.stringify(line(10)).length - 2;
+  return Array.from({ length: Math.round(bytes / lineBytes) }, (_, at) => line(at)).join('');
+}
+
+export const SYSTEM = sourceCode('system', 25_000);
+
+/** Twenty tools, of which the first is the shell. */
+export function toolsWith(shell: string): { name: string; description: string; parameters: object }[] {
+  return Array.from({ length: 20 }, (_, at) => ({
+    name: at === 0 ? shell : `tool_${at}`,
+    description: sourceCode(`tool${at}`, 1_500),
+    parameters: { type: 'object', properties: { command: { type: 'string' } }, required: ['command'] },
+  }));
+}
+
+/** The arguments of a call of the shell, in the pieces in which they are streamed. */
+export function argumentPieces(callId: string): readonly string[] {
+  return ['{"', 'command', '":"', 'cat', ' src/', callId, '.ts', '"}'];
+}
+
+export function argumentsOf(callId: string): string {
+  return argumentPieces(callId).join('');
+}
+
+/** OpenAI pads each delta, so that its length does not reveal the text. */
+export function obfuscationOf(delta: string): string {
+  return 'q7RkT2mXw9LbZ4vN'.slice(delta.length % 16);
+}
