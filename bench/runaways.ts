@@ -28,7 +28,7 @@ function spread(values: readonly number[], digits: number): string {
 
 /** A call of a subagent, to which all three rules apply. */
 function toCall(subject: number, turn: number): HashedCall {
-  const news = [{ call: turn, same: turn + 1, alike: turn + 1, failure: 0, wording: 0 }];
+  const news = [{ call: turn, same: turn + 1, alike: turn + 1, failure: 0, wording: 0, lines: 0 }];
   const lineage = { family: subject, agent: subject, parent: -1 };
   return { conversation: subject, target: 1, turn: { length: turn, news }, lineage };
 }

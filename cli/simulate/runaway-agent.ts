@@ -159,7 +159,7 @@ type World = {
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
-const SAME_RESULT = [{ call: 1, same: 1, alike: 1, failure: 0, wording: 0 }];
+const SAME_RESULT = [{ call: 1, same: 1, alike: 1, failure: 0, wording: 0, lines: 0 }];
 
 class RunawayAgent {
   readonly #world: World;

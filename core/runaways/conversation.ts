@@ -11,6 +11,8 @@ export type NewItem = {
   readonly failure: number;
   /** Of the call that failed. Equal for calls that differ only in the item that they ask for. */
   readonly wording: number;
+  /** Of the line numbers in a failure, which the other hashes leave out. */
+  readonly lines: number;
 };
 
 /** What a model call shows of its conversation. */
@@ -24,22 +26,28 @@ export type ConversationTurn = {
 /** The number of remembered results. With 64, a session that reads 45 files a second time would count as a loop. */
 const MEMORY = 16;
 
-const HASHES = 4;
+const HASHES = 5;
 /** Not 0, which is the hash of an empty text. */
 const UNUSED = 2 ** 32 - 1;
 
 /** How well a result is known. A call is as well known as the least known of its results. */
 const NEW = 0;
 const ALIKE = 1;
-const KNOWN = 2;
+/** The same failure at another line, which may be a step forward. */
+const MOVED = 2;
+const KNOWN = 3;
 
 export class Conversation {
   /** Calls in a row that brought nothing new. */
   calls = 0;
+  /** Like `calls`, but a failure that has moved counts half. */
+  score = 0;
   /** Like `calls`, but with those whose results were only like earlier ones. */
   alikeCalls = 0;
   /** How often a failure has come back, whatever succeeded in between; 0 unless it came with the latest call. */
   relapses = 0;
+  /** Calls in a row that only failed, in whatever way. */
+  failures = 0;
   /** What `calls` have cost. */
   spentMicros = 0;
   /** True once people have been notified of these calls. */
@@ -62,41 +70,47 @@ export class Conversation {
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
-    if (hasGrown) this.#countRelapse(news);
+    if (hasGrown) this.#countFailures(news);
     let known = news.length === 0 ? NEW : KNOWN;
     for (const each of news) known = Math.min(known, this.#remember(each));
-    if (known < KNOWN) this.resetCounts();
-    else if (hasGrown) this.calls += 1;
+    if (hasGrown) {
+      this.alikeCalls += 1;
+      this.calls += 1;
+      this.score += known === MOVED ? 0.5 : 1;
+    }
+    if (known < MOVED) this.resetCounts();
     if (known === NEW) this.alikeCalls = 0;
-    else if (hasGrown) this.alikeCalls += 1;
   }
 
   /** Ends the run of calls that brought nothing new. */
   resetCounts(): void {
     this.calls = 0;
+    this.score = 0;
     this.spentMicros = 0;
     this.isNotified = false;
   }
 
-  /** The count starts again with a new failure, and when the call that failed succeeds. */
-  #countRelapse(news: readonly NewItem[]): void {
+  /** The count of relapses starts again with a new failure, and when the call that failed succeeds. */
+  #countFailures(news: readonly NewItem[]): void {
     const failed = news.findLast(({ failure }) => failure !== 0);
     if (failed !== undefined) this.#relapses = this.#seen.includes(failed.same) ? this.#relapses + 1 : 0;
     else if (news.some(({ call }) => call === this.#failedCall)) this.#relapses = 0;
     this.#failedCall = failed?.call ?? this.#failedCall;
     this.relapses = failed === undefined ? 0 : this.#relapses;
+    this.failures =
+      failed !== undefined && news.every(({ failure }) => failure !== 0) ? this.failures + 1 : 0;
   }
 
   /** Remembers a result, and returns how well it was already known. */
-  #remember({ same, alike, failure, wording }: NewItem): number {
+  #remember({ same, alike, failure, wording, lines }: NewItem): number {
     const seen = this.#seen;
     let known = NEW;
     for (let at = 0; at < seen.length && known < KNOWN; at += HASHES) {
       const isReworded = failure !== 0 && seen[at + 2] === failure && seen[at + 3] !== wording;
-      if (seen[at] === same || isReworded) known = KNOWN;
-      else if (seen[at + 1] === alike) known = ALIKE;
+      if (seen[at] === same || isReworded) known = seen[at + 4] === lines ? KNOWN : MOVED;
+      else if (seen[at + 1] === alike) known = Math.max(known, ALIKE);
     }
-    seen.set([same, alike, failure, wording], this.#next);
+    seen.set([same, alike, failure, wording, lines], this.#next);
     this.#next = (this.#next + HASHES) % seen.length;
     return known;
   }

@@ -122,9 +122,10 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
-    const { calls, alikeCalls, relapses, spentMicros, isNotified, sinceMs } = conversation;
-    if (calls < NOTE_AT) return toDoubt(subject, Math.max(alikeCalls, relapses));
-    const act = calls < HOLD_AT ? 'note' : calls >= STOP_AT && mayStop ? 'stop' : 'hold';
+    const { calls, score, alikeCalls, relapses, failures, spentMicros, isNotified, sinceMs } = conversation;
+    if (score < NOTE_AT)
+      return toDoubt(subject, Math.max(alikeCalls, relapses, failures < STOP_AT ? 0 : failures));
+    const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
     if (act === 'hold') conversation.isNotified = true;
     if (act === 'stop') conversation.resetCounts();
     const isFirst = act === 'stop' || (act === 'hold' && !isNotified);

@@ -29,15 +29,18 @@ const TICKING = anyOf(
   // Numbers that are labelled as times or attempts.
   /(?<=(?:[Tt]ime|stamp|\bts|_at|At|\bnow|[Ee]lapsed|[Tt]ook|[Dd]uration|[Ww]aited|[Aa]ttempts?|[Rr]etr(?:y|ies)|\b[Pp]olls?)(?:_?(?:[Mm]?s|[Ss]ec(?:onds)?|[Cc]ount))?\W{1,5}\d)[\d.:]*/,
 );
-/** The end of a progress bar of tqdm, and the head of each output in Codex. */
-const FRAMES = /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+/;
+/** The end of a progress bar of tqdm, and the head of a finished command's output in Codex. */
+const FRAMES = /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+(?!\w|\n.*\nProcess running)/;
 const CLOCKS = new RegExp(`${START.source}(?:${TICKING.source})|${FRAMES.source}`, 'g');
 
 /** How long a call waits, which does not make it another call. */
 const WAITS = /(?:sleep|timeout|delay)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/gi;
-/** What belongs to one request rather than to what it asked for: its id, a login's nonce, a page's scripts. */
+/** What belongs to one request rather than to what it asked for: its id, or a login's nonce. */
 const REQUEST_IDS =
-  /(?:(?:req(?:uest)?|trace|correlation|span|ray)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+|<script[^<]*/gi;
+  /(?:(?:req(?:uest)?|trace|correlation|span|ray|chunk)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+/gi;
+const SCRIPTS = /<script[^<]*/g;
+/** Where a failure happened. */
+const LINES = /\bline \d+/gi;
 /** What a failing program makes up: UUIDs, addresses in memory and temporary paths. */
 const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
 /** Whatever has an id's label, and paths, addresses and words with digits. Amounts and small numbers remain. */
@@ -66,10 +69,8 @@ const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 
 /** A lookup that has its answer: this item is missing, or taken. */
 const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|duplicate|taken|out of stock/i;
-/** A search without a hit. */
-const EMPTY = /^\[\]$|\bno (?:\w+ )?(?:results|matches|hits)\b|"(?:hits|results|items|matches)": ?\[\]/i;
-/** An argument in plain words, such as a query. */
-const PROSE = /"\p{L}+(?: \p{L}+){2,30}"/u;
+/** A search in plain words. */
+const SEARCH = /(?:search|query|question|"q")[^{]{0,40}"[\p{L}\d'-]+(?: [\p{L}\d'?-]+){1,30}"/u;
 /** What an agent works with, and does not look up. */
 const MEANS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
@@ -80,6 +81,7 @@ const BARRIER =
 const NO_CAUSE =
   /error|command|process|failed|exit(?:ed)?|with|return|code|status|std(?:out|err)|output|\d/gi;
 
+const NO_FAILURE = { failure: 0, wording: 0, lines: 0 };
 const END_LENGTH = 400;
 /** The longest text that different calls or results are expected to share, as "ok" or the arguments of a poll. */
 const SHORT = 200;
@@ -91,10 +93,10 @@ export function fingerprintOf({ call: asked, text, isFailure }: CallResult): New
   const call = asked.replace(WAITS, '');
   const ends =
     text.length > 2 * END_LENGTH ? `${text.slice(0, END_LENGTH)}\n${text.slice(-END_LENGTH)}` : text;
-  if (!isFailure && !readsAsFailure(text, ends)) return ofSuccess(call, text.replace(CLOCKS, ''));
+  if (!isFailure && !readsAsFailure(text, ends)) return ofSuccess(call, withoutAtEnds(text, CLOCKS));
   if (!MISS.test(ends) || MEANS.test(ends)) return ofFailure(call, text, BARRIER.test(ends));
   const same = crc32(withoutNoise(text), crc32(call));
-  return { call: crc32(call), same, alike: same, failure: 0, wording: 0 };
+  return { ...NO_FAILURE, call: crc32(call), same, alike: same };
 }
 
 function readsAsFailure(text: string, ends: string): boolean {
@@ -102,25 +104,22 @@ function readsAsFailure(text: string, ends: string): boolean {
   return text.length <= END_LENGTH && !RECORD.test(text) && FAILURE_WORDS.test(text);
 }
 
-/**
- * Alike are: empty searches in plain words, one long result of different calls, and results that differ only in numbers
- * if the call is such a search, or is long and repeated, as an edit.
- */
+/** Alike, but for numbers, are the results of searches and of one long call; and one long result of different calls. */
 function ofSuccess(call: string, text: string): NewItem {
-  const success = { call: crc32(call), same: crc32(text, crc32(call)), failure: 0, wording: 0 };
   const isLong = call.length > SHORT;
-  const isSearch = !isLong && PROSE.test(call);
-  if (isSearch && text.length <= SHORT && EMPTY.test(text)) return { ...success, alike: crc32('empty') };
-  const isNumberless = isLong || (isSearch && text.length > SHORT);
-  const rest = text.replace(isNumberless ? /\d+/g : REQUEST_IDS, '');
-  return { ...success, alike: crc32(rest, rest.length > SHORT && !isLong ? 0 : crc32(call)) };
+  // An edit that is shown back has made its file longer, which is no news.
+  const isEdit = isLong && phrasesOf(call).some((phrase) => text.includes(phrase));
+  const same = crc32(isEdit ? withoutAtEnds(text, /\b\d+ (?:more )?lines/g) : text, crc32(call));
+  const isSearch = !isLong && SEARCH.test(call);
+  const rest = isSearch
+    ? unquoted(text, call).replace(/\d+/g, '')
+    : withoutAtEnds(text.replace(SCRIPTS, ''), isLong ? /\d+/g : REQUEST_IDS);
+  const alike = crc32(rest, isSearch || (rest.length > SHORT && !isLong) ? 1 : crc32(call));
+  return { ...NO_FAILURE, call: crc32(call), same, alike };
 }
 
 function ofFailure(call: string, text: string, isBarrier: boolean): NewItem {
-  // Arguments of three words or more are wording. Shorter ones name an item.
-  const phrases = call.split(/\\.|["\n]/).filter((part) => /\S \S+ \S/.test(part));
-  const unquoted = phrases.slice(0, MAX_QUOTES).reduce((rest, phrase) => rest.replaceAll(phrase, ''), text);
-  const cause = withoutNoise(unquoted)
+  const cause = withoutNoise(unquoted(text, call))
     .replace(IDS, '')
     .replace(/[\s!-/:-@[-`{-~]+/g, '');
   const isNamed = (id: string): boolean => id.length > 3 && text.includes(id);
@@ -130,10 +129,31 @@ function ofFailure(call: string, text: string, isBarrier: boolean): NewItem {
     same: crc32(cause, crc32(call)),
     alike: crc32(cause.replace(/\d+/g, '')),
     failure: cause.length < SHORT && !barsAll && cause.replace(NO_CAUSE, '') === '' ? 0 : crc32(cause),
-    wording: crc32(barsAll ? call : phrases.join().replace(IDS, '').replace(/\d+/g, '')),
+    wording: crc32(barsAll ? call : phrasesOf(call).join().replace(IDS, '').replace(/\d+/g, '')),
+    lines: crc32(text.match(LINES)?.join() ?? ''),
   };
 }
 
+/** Arguments of three words or more are wording. Shorter ones name an item. */
+const phrasesOf = (call: string): string[] =>
+  call
+    .split(/\\.|["\n]/)
+    .filter((part) => /\S \S+ \S/.test(part))
+    .slice(0, MAX_QUOTES);
+
+const unquoted = (text: string, call: string): string =>
+  phrasesOf(call).reduce((rest, phrase) => rest.replaceAll(phrase, ''), text);
+
+/** Most results are successes, so their cost is bounded: between the ends, every character counts. */
+function withoutAtEnds(text: string, noise: RegExp): string {
+  if (text.length <= 2 * END_LENGTH) return text.replace(noise, '');
+  return (
+    text.slice(0, END_LENGTH).replace(noise, '') +
+    text.slice(END_LENGTH, -END_LENGTH) +
+    text.slice(-END_LENGTH).replace(noise, '')
+  );
+}
+
 function withoutNoise(text: string): string {
-  return text.replace(CLOCKS, '').replace(REQUEST_IDS, '').replace(RANDOM, '');
+  return text.replace(CLOCKS, '').replace(SCRIPTS, '').replace(REQUEST_IDS, '').replace(RANDOM, '');
 }

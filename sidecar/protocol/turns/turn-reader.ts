@@ -32,9 +32,8 @@ type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
 /** So much of a call or result, half at each end, is searched for clocks and ids. Between, every character counts. */
 const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
-/** Each of these steps takes about a tenth of a millisecond. */
+/** A step of this length takes at most about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
-const CHECKSUM_STEP_BYTES = 256 * 1_024;
 
 /** Shorter items are not cached, because hashing them is as fast as a lookup. */
 const MIN_REMEMBERED_BYTES = 1_024;
@@ -144,12 +143,7 @@ function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH =
   const text = texts.join('\n');
   const end = SEARCHED_LENGTH[of] / 2;
   if (text.length <= 2 * end) return text;
-  const middle = text.slice(end, -end);
-  let checksum = 0;
-  for (let from = 0; from < middle.length; from += HASH_STEP_LENGTH) {
-    checksum = crc32(middle.slice(from, from + HASH_STEP_LENGTH), checksum);
-    yield;
-  }
+  const checksum = yield* checksumOf(text.slice(end, -end));
   const letters = String(checksum).replace(/\d/g, (digit) => 'ghijklmnop'.charAt(Number(digit)));
   return `${text.slice(0, end)} ${letters} ${text.slice(-end)}`;
 }
@@ -180,18 +174,20 @@ function* hashInSteps(text: string): Steps<number> {
 function* recall(history: History, at: number): Steps<number | undefined> {
   const table = remembered.get(history.dialect) ?? new RecentTable<number, string>(REMEMBERED_ITEMS);
   remembered.set(history.dialect, table);
-  const key = yield* keyOf(history.bytesAt(at));
+  const bytes = history.bytesAt(at);
+  const key = `${bytes.length} ${yield* checksumOf(bytes)}`;
   const hash = table.get(key) ?? (yield* hashOfItem(history, at));
   return hash === undefined ? undefined : table.set(key, hash);
 }
 
-function* keyOf(bytes: Buffer): Steps<string> {
+function* checksumOf(data: Buffer | string): Steps<number> {
   let checksum = 0;
-  for (let from = 0; from < bytes.length; from += CHECKSUM_STEP_BYTES) {
+  for (let from = 0; from < data.length; from += HASH_STEP_LENGTH) {
     if (from > 0) yield;
-    checksum = crc32(bytes.subarray(from, from + CHECKSUM_STEP_BYTES), checksum);
+    const to = from + HASH_STEP_LENGTH;
+    checksum = crc32(typeof data === 'string' ? data.slice(from, to) : data.subarray(from, to), checksum);
   }
-  return `${bytes.length} ${checksum}`;
+  return checksum;
 }
 
 /** Undefined if the item has no user text. */

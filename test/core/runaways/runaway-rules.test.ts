@@ -26,6 +26,16 @@ describe('nothing new', () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
   });
 
+  it('counts a failure at another line half', () => {
+    const moving = range(33).map((length) => turn(length, `bash: line ${length}: javac: command not found`));
+    expect(acts(moving)).toBe(`${'.'.repeat(8)}${'n'.repeat(8)}${'h'.repeat(16)}s`);
+  });
+
+  it('notes 16 failures in a row, however they differ', () => {
+    const failing = range(20).map((length) => turn(length, `Error: ${'x'.repeat(length)}`));
+    expect(acts(failing)).toBe(`${'.'.repeat(15)}n....`);
+  });
+
   it('goes on holding where it may not stop', () => {
     expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
   });

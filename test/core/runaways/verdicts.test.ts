@@ -13,7 +13,7 @@ const range = (length: number): number[] => Array.from({ length }, (_, at) => at
 function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
   return {
     ...CALL,
-    turn: { length, news: [{ call: 7, same: 5, alike: 6, failure: 0, wording: 0, ...change }] },
+    turn: { length, news: [{ call: 7, same: 5, alike: 6, failure: 0, wording: 0, lines: 0, ...change }] },
   };
 }
 

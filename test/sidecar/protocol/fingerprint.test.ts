@@ -63,7 +63,13 @@ describe('after the same call', () => {
     expect(second(both(text))).toBe('known');
   });
 
+  it('only the ends of a long success are searched for clocks', () => {
+    const [atEnd, within] = [`${PAGE}took ‹1.5|12› s`, `${PAGE}took ‹1.5|12› s\n${PAGE}`];
+    expect([second(both(atEnd)), second(both(within))]).toEqual(['known', 'new']);
+  });
+
   it.each([
+    'Chunk ID: ‹bace6c|a36dac›\nWall time: 5.01 seconds\nProcess running with session ID 7',
     '{"status":"pending","request_id":"‹a1|b2›"}',
     'Exit code 1\n‹12|11› failed',
     'Error: stopped after ‹12000|13000› of 90000 rows',
@@ -84,6 +90,9 @@ it.each([
   ['{"query":"‹one|two›"}', 'A long page. '.repeat(20), 'alike'],
   [`edit ${'a line; '.repeat(30)}`, 'The file has ‹393|406› lines.', 'alike'],
   ['{"q":"‹cheap|low cost› red shoes"}', '[]', 'alike'],
+  [`edit\n${'let a = b;\n'.repeat(30)}`, '(‹393|406› lines total)\n1:let a = b;', 'known'],
+  [`file\n${'it is broken\n'.repeat(30)}`, 'Ticket ‹393|406›: it is broken', 'alike'],
+  ['{"q":"‹rote|blaue› Schuhe"}', 'Keine Treffer', 'alike'],
   ['sleep ‹5|10›', '', 'known'],
   ['{"id":‹70001|70002›}', '401 Unauthorized', 'known'],
   ['git push ‹origin main|--force origin›', 'fatal: the remote end hung up', 'known'],
