@@ -94,8 +94,11 @@ export function nextFields({ request, isSocket }: Hop, without: readonly string[
   return isSocket ? [...fields, 'connection', 'Upgrade', 'upgrade', 'websocket'] : fields;
 }
 
-/** Ends `sent` when the client has left, or has been answered before its body was sent. Lets it read a large head. */
-export function abortWithClient({ request, response }: Hop, sent: ClientRequest): void {
+/**
+ * Makes `sent` the request that passes the hop on. It reads heads as large as a hop's, and ends when the client has
+ * left, or has been answered before its body was sent.
+ */
+export function bindToHop({ request, response }: Hop, sent: ClientRequest): void {
   Object.assign(sent, { maxHeaderSize: MAX_HOP_HEAD_BYTES, maxHeadersCount: 0 });
   const abort = (): void => {
     if (!response.writableFinished || !sent.writableEnded) sent.destroy();

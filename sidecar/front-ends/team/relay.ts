@@ -9,7 +9,7 @@ import { listen } from '../../../runtime/listen.ts';
 import { requestProblem } from '../../../runtime/request-problem.ts';
 import { malformed } from '../../call/denials.ts';
 import {
-  abortWithClient,
+  bindToHop,
   denyHop,
   type Hop,
   hasBody,
@@ -103,7 +103,7 @@ function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext):
   const { request, response, isSocket } = hop;
   const sent = link.send(request.method ?? '', request.url ?? '', toServerFields(hop));
   const timer = setTimeout(() => sent.destroy(new Error()), isSocket ? HANDSHAKE_MS : CONTINUE_MS);
-  abortWithClient(hop, sent);
+  bindToHop(hop, sent);
   let state: 'offered' | 'taken' | 'answered' = 'offered';
   return new Promise<string | undefined>((resolve) => {
     const answered = (): void => {

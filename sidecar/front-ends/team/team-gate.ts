@@ -15,7 +15,7 @@ import { PROVIDERS } from '../../protocol/providers.ts';
 import { parseTarget } from '../../upstream/target.ts';
 import { unknownRoute } from '../http/http-denials.ts';
 import {
-  abortWithClient,
+  bindToHop,
   denyHop,
   type Hop,
   NO_BODY_HEADER,
@@ -194,7 +194,7 @@ export class TeamGate {
       path,
       headers,
     });
-    abortWithClient(hop, sent);
+    bindToHop(hop, sent);
     sent.once('upgrade', (answer, socket, early) => passSocket(hop, answer, socket, early));
     sent.once('response', (answer) => {
       // An upstream cannot send this header. Without the stop, it would be the stored result of a task.
