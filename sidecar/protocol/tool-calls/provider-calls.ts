@@ -1,5 +1,8 @@
 // Counts the tools that the provider itself ran in one answer.
 
+import { namesOfTool } from '../../../core/call/tool-name.ts';
+import { textOf } from '../json/json.ts';
+
 /** The most calls of one tool that are counted in one answer. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
 
@@ -19,6 +22,11 @@ export function namesOfProviderTool(name: string): string[] {
 /** The names of a whole MCP server that the provider calls. The pattern `mcp__SERVER__*` matches them. */
 export function namesOfRemoteServer(server: string): string[] {
   return ['remote_mcp', `mcp__${server}__`];
+}
+
+/** The names of one tool of such a server. */
+export function namesOfRemoteTool(name: unknown, server: unknown): string[] {
+  return [...namesOfTool(textOf(name), textOf(server)), 'remote_mcp'];
 }
 
 /** Counts from the provider's usage report. For tools that the report does not name, counts the parts of the answer. */

@@ -14,6 +14,9 @@ import type { ToolNotice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';
 
+/** The most tool calls in one answer. Each costs a decision, and a file if it is withheld. */
+export const MAX_CALLS = 1_024;
+
 /** An answer cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
 export class UnreadableAnswer extends Error {}
 

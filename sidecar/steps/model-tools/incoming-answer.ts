@@ -5,6 +5,7 @@ import type { JsonObject } from '../../protocol/json/json.ts';
 import { type EventFraming, framingOf, parseEvent } from '../../protocol/tool-calls/framing.ts';
 import { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import {
+  MAX_CALLS,
   type ModelAnswer,
   type ToolCall,
   type ToolCallReader,
@@ -17,9 +18,6 @@ import {
  * far less memory.
  */
 const MAX_UNREAD_BYTES = 256 * 1_024;
-
-/** The most tool calls in one answer. Each costs a decision, and a file if it is withheld. */
-export const MAX_CALLS = 1_024;
 
 /** Consecutive frames, and the complete calls in them. */
 export type Passage = {

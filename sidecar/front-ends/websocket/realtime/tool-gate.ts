@@ -4,7 +4,7 @@
 import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../protocol/json/json.ts';
 import { toCall, toResult } from '../../../protocol/openai/responses/tools/call-items.ts';
 import { toErrorText } from '../../../protocol/tool-calls/notice.ts';
-import { MAX_CALLS } from '../../../steps/model-tools/incoming-answer.ts';
+import { MAX_CALLS } from '../../../protocol/tool-calls/tool-dialect.ts';
 import { ToolDecisions } from '../../../steps/model-tools/tool-decisions.ts';
 import { NO_FACTS } from '../../http/caller.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';

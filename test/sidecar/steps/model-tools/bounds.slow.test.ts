@@ -1,7 +1,7 @@
 // Requests and answers far larger than usual.
 
 import { expect, it } from 'vitest';
-import { MAX_CALLS } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
+import { MAX_CALLS } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { ask, noDeletes, PLAIN, post, STREAMED, start, startScripted } from './forms.ts';
 
 it('looks up no more notices of one request than could be kept', async () => {

@@ -4,6 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
 import { tools as bedrock } from '../../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
 import { tools as gemini } from '../../../../sidecar/protocol/gemini/generate/tools/dialect.ts';
+import { tools as chat } from '../../../../sidecar/protocol/openai/chat/tools/dialect.ts';
+import { tools as responses } from '../../../../sidecar/protocol/openai/responses/tools/dialect.ts';
 import type { ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { openGuarded } from './recorded-response.ts';
 
@@ -92,11 +94,38 @@ describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop 
   it('loses arguments that come after their call was allowed', () => {
     expect(filter(dialect, [start(0, 'read'), stop(0), add(0, denied)]).output).not.toContain('§');
   });
+});
 
-  it('fails at ever more unfinished calls', () => {
-    const starts = Array.from({ length: 65 }, (_, index) => start(index, 'read'));
-    expect(filter(dialect, starts).failures).toEqual(['more than 64 of them are unfinished']);
-  });
+it.each([
+  ...BLOCKS.map(({ dialect, start }) => ({ dialect, most: 128, start: (at: number) => start(at, 'read') })),
+  {
+    dialect: gemini,
+    most: 128,
+    start: (at: number) => ({
+      candidates: [
+        { content: { parts: [{ functionCall: { id: `c${at}`, name: 'read', willContinue: true } }] } },
+      ],
+    }),
+  },
+  {
+    dialect: responses,
+    most: 128,
+    start: (at: number) => ({
+      output_index: at,
+      item: { type: 'function_call', id: `c${at}`, name: 'read' },
+    }),
+  },
+  {
+    dialect: chat,
+    most: 1_024,
+    start: (index: number) => ({
+      choices: [{ delta: { tool_calls: [{ index, function: { name: 'read' } }] } }],
+    }),
+  },
+])('an answer of $dialect.name may have $most unfinished calls', ({ dialect, most, start }) => {
+  const starts = Array.from({ length: most + 1 }, (_, at) => start(at));
+  expect(filter(dialect, starts.slice(0, most)).judged).toHaveLength(most);
+  expect(filter(dialect, starts).failures).toEqual([`it has more than ${most} of them unfinished`]);
 });
 
 describe('a call that Vertex AI streams in pieces', () => {

@@ -1,49 +1,29 @@
 // Rewrites a message, replacing each withheld call with a text block.
 
 import { type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
-import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-import { type Texts, textsOf } from '../../../tool-calls/unfinished-calls.ts';
+import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
-export class MessageRewriter implements AnswerRewriter {
-  readonly #numbers = new PartNumbers();
+export class MessageRewriter extends PieceRewriter {
   /** The content blocks of plain answers. */
   readonly #content: JsonObject[] = [];
-  readonly #id: string;
-  #isFirst = true;
   /** The usage in a later message_start, an event that the agent does not get. */
   #startUsage: JsonObject = {};
-  #closing: JsonObject[] = [];
 
-  constructor(id: string) {
-    this.#id = id;
-  }
-
-  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts = textsOf(notices);
-    return events.flatMap((event) => {
-      if (typeof event.index === 'number' || texts.has(event)) return this.#rewriteBlock(event, texts);
-      if (event.type === 'message_start') return this.#start(event, texts);
-      if (Array.isArray(event.content))
-        this.#content.push(...this.#blocksOf(event, texts).map(([, block]) => block));
-      else if (event.type !== 'message_delta' && event.type !== 'message_stop') return [event];
-      this.#closing.push(event);
-      return [];
-    });
-  }
-
-  next(): void {
-    this.#numbers.next();
-    this.#isFirst = false;
-    this.#closing = [];
+  protected rewriteEvent(event: JsonObject, texts: Texts): JsonObject[] {
+    if (typeof event.index === 'number' || texts.has(event)) return this.#rewriteBlock(event, texts);
+    if (event.type === 'message_start') return this.#start(event, texts);
+    if (Array.isArray(event.content))
+      this.#content.push(...this.#blocksOf(event, texts).map(([, block]) => block));
+    else if (event.type !== 'message_delta' && event.type !== 'message_stop') return [event];
+    return this.defer(event);
   }
 
   end(hasCalls: boolean): JsonObject[] {
     const stopped = (state: JsonObject): JsonObject =>
       state.stop_reason === 'tool_use' && !hasCalls ? { ...state, stop_reason: 'end_turn' } : state;
-    return this.#closing.map((event) => {
+    return this.closing.map((event) => {
       if (event.type === 'message_stop') return event;
-      if (event.type !== 'message_delta') return { ...stopped(event), id: this.#id, content: this.#content };
+      if (event.type !== 'message_delta') return { ...stopped(event), id: this.id, content: this.#content };
       const said = Object.entries(mapOf(event.usage)).filter(([, count]) => count !== null);
       const usage = { ...mapOf(event.usage), ...this.#startUsage, ...Object.fromEntries(said) };
       return { ...event, delta: stopped(mapOf(event.delta)), usage };
@@ -56,8 +36,8 @@ export class MessageRewriter implements AnswerRewriter {
     const { stop_reason, container, usage } = message;
     // A message that is complete in message_start has no message_delta.
     if (typeof stop_reason === 'string')
-      this.#closing.push({ type: 'message_delta', delta: { stop_reason, container }, usage });
-    if (this.#isFirst)
+      this.closing.push({ type: 'message_delta', delta: { stop_reason, container }, usage });
+    if (this.isFirst)
       return [{ ...event, message: { ...message, content: [], stop_reason: null } }, ...blocks];
     this.#startUsage = mapOf(usage);
     return blocks;
@@ -67,14 +47,12 @@ export class MessageRewriter implements AnswerRewriter {
   #blocksOf(message: JsonObject, texts: Texts): [number, JsonObject][] {
     return mapsOf(message.content).flatMap((block, index) => {
       const text = texts.get(block);
-      return text === undefined ? [[this.#numbers.of(index), block]] : this.#replace(index, text);
+      return text === undefined ? [[this.numbers.of(index), block]] : this.#replace(index, text);
     });
   }
 
   #replace(index: number, text: string): [number, JsonObject][] {
-    if (text !== '') return [[this.#numbers.of(index), { type: 'text', text }]];
-    this.#numbers.leaveOut(index);
-    return [];
+    return this.numbers.ofNotice(index, text !== '').map((number) => [number, { type: 'text', text }]);
   }
 
   #rewriteBlock(event: JsonObject, texts: Texts): JsonObject[] {
@@ -84,7 +62,7 @@ export class MessageRewriter implements AnswerRewriter {
       const replaced = event.type === 'content_block_start' ? this.#replace(given, text) : [];
       return replaced.flatMap(([index, block]) => toEvents(index, block));
     }
-    const index = this.#numbers.of(given);
+    const index = this.numbers.of(given);
     return [index === given ? event : { ...event, index }];
   }
 }

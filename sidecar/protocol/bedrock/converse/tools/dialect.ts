@@ -14,7 +14,7 @@ export const tools: ToolDialect = {
   keepAlive: '',
   namesEvents: false,
   createReader: (providerCalls) => new ConverseReader(providerCalls),
-  createRewriter: () => new ConverseRewriter(),
+  createRewriter: (answerId) => new ConverseRewriter(answerId),
   wantsJson: (request) => isMap(mapOf(request.get('outputConfig')).textFormat),
   toResult,
   toStored,

@@ -1,79 +1,55 @@
 // Finds the tool calls in an answer of converse: `toolUse` blocks, which are complete at their contentBlockStop.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { Blocks } from '../../../tool-calls/blocks.ts';
-import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
-import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
+import { BlockReader } from '../../../tool-calls/block-reader.ts';
+import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
+import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
-export class ConverseReader implements ToolCallReader {
-  readonly #providerCalls: ProviderCalls | undefined;
-  readonly #blocks = new Blocks(({ toolUse }) => mapOf(toolUse));
-  #stopReason: unknown;
+export class ConverseReader extends BlockReader {
   /** The answer has a block that is not assembled, such as an image or the result of a provider's tool. */
   #lacksPart = false;
 
-  constructor(providerCalls: ProviderCalls | undefined) {
-    this.#providerCalls = providerCalls;
-  }
-
-  get isInCall(): boolean {
-    return this.#blocks.calls.all.length > 0;
-  }
-
-  get answer(): ModelAnswer {
-    const hasStopped = this.#stopReason === 'tool_use' || this.#stopReason === 'end_turn';
+  override get answer(): ModelAnswer {
     return {
       id: '',
-      parts: this.#blocks.parts.map(withCitations),
-      canContinue: hasStopped && !this.#lacksPart,
+      parts: this.parts.map(withCitations),
+      canContinue: this.canContinue && !this.#lacksPart,
     };
   }
 
   read(event: JsonObject): ToolCall[] {
     const { contentBlockStart: start, contentBlockDelta: delta, contentBlockStop: stop } = event;
-    if (isMap(start)) return this.#start(start.contentBlockIndex, mapOf(start.start), event);
+    if (isMap(start)) return this.start(start.contentBlockIndex, mapOf(start.start), event);
     if (isMap(delta)) return this.#add(delta.contentBlockIndex, mapOf(delta.delta), event);
-    if (isMap(stop)) return this.#blocks.stop(stop.contentBlockIndex, event);
-    this.#stopReason = mapOf(event.messageStop ?? event).stopReason ?? this.#stopReason;
-    return blocksOfAnswer(event).flatMap((block, index) => [
-      ...this.#start(index, block, block),
-      ...this.#blocks.stop(index),
-    ]);
+    if (isMap(stop)) return this.stop(stop.contentBlockIndex, event);
+    return this.readWhole(blocksOfAnswer(event), mapOf(event.messageStop ?? event).stopReason);
   }
 
-  end(): ToolCall[] {
-    return this.#blocks.end();
+  protected useOf({ toolUse }: JsonObject): JsonObject {
+    return mapOf(toolUse);
   }
 
-  #start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
+  protected toPart(block: JsonObject): [JsonObject, ('agent' | 'provider')?] {
     const { toolUse } = block;
-    if (!isMap(toolUse)) return this.#blocks.start(index, { ...block }, piece);
+    if (!isMap(toolUse)) return [{ ...block }];
     const runner = toolUse.type === 'server_tool_use' ? 'provider' : 'agent';
-    if (runner === 'provider') this.#providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));
-    return this.#blocks.start(
-      index,
-      { ...block, toolUse: { ...toolUse }, id: toolUse.toolUseId },
-      piece,
-      runner,
-    );
+    if (runner === 'provider') this.providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));
+    return [{ ...block, toolUse: { ...toolUse }, id: toolUse.toolUseId }, runner];
   }
 
-  #add(
-    index: unknown,
-    { text, toolUse, reasoningContent, citation }: JsonObject,
-    event: JsonObject,
-  ): ToolCall[] {
-    if (toolUse !== undefined) return this.#blocks.addInput(index, textOf(mapOf(toolUse).input), event);
-    if (this.#blocks.claim(index, event)) return [];
+  #add(index: unknown, delta: JsonObject, event: JsonObject): ToolCall[] {
+    const { text, toolUse, reasoningContent, citation } = delta;
+    if (toolUse !== undefined) return this.addInput(index, textOf(mapOf(toolUse).input), event);
+    if (this.claim(index, event)) return [];
     // Text and reasoning have no event that starts them.
-    const known = this.#blocks.at(index);
+    const known = this.at(index);
     const part = known && !known.toolUse ? known : {};
     if (typeof text === 'string') part.text = textOf(part.text) + text;
     else if (isMap(reasoningContent))
       part.reasoningContent = addReasoning(mapOf(part.reasoningContent), reasoningContent);
     else if (isMap(citation)) part.citations = [...listOf(part.citations), citation];
     else this.#lacksPart = true;
-    return part === known ? [] : this.#blocks.start(index, part, event);
+    return part === known ? [] : this.start(index, part, event);
   }
 }
 

@@ -1,43 +1,28 @@
 // Rewrites an answer of converse, replacing each withheld call with a text block.
 
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
-import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-import { type Texts, textsOf, withTexts } from '../../../tool-calls/unfinished-calls.ts';
+import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
 import { blocksOfAnswer } from './reader.ts';
 
 const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];
 
-export class ConverseRewriter implements AnswerRewriter {
-  readonly #numbers = new PartNumbers();
+export class ConverseRewriter extends PieceRewriter {
   /** The blocks of plain answers. */
   readonly #blocks: JsonObject[] = [];
-  #isFirst = true;
-  #closing: JsonObject[] = [];
 
-  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts = textsOf(notices);
-    return events.flatMap((event) => {
-      const type = BLOCK_EVENTS.find((each) => isMap(event[each]));
-      if (type !== undefined) return this.#rewriteBlock(event, type, texts);
-      if (isMap(event.messageStart)) return this.#isFirst ? [event] : [];
-      if (!isMap(event.output ?? event.messageStop ?? event.metadata)) return [event];
-      this.#blocks.push(...withTexts(blocksOfAnswer(event), texts));
-      this.#closing.push(event);
-      return [];
-    });
-  }
-
-  next(): void {
-    this.#closing = [];
-    this.#isFirst = false;
-    this.#numbers.next();
+  protected rewriteEvent(event: JsonObject, texts: Texts): JsonObject[] {
+    const type = BLOCK_EVENTS.find((each) => isMap(event[each]));
+    if (type !== undefined) return this.#rewriteBlock(event, type, texts);
+    if (isMap(event.messageStart)) return this.isFirst ? [event] : [];
+    if (!isMap(event.output ?? event.messageStop ?? event.metadata)) return [event];
+    this.#blocks.push(...withTexts(blocksOfAnswer(event), texts));
+    return this.defer(event);
   }
 
   end(hasCalls: boolean): JsonObject[] {
     const withReason = (stop: JsonObject): JsonObject =>
       stop.stopReason === 'tool_use' && !hasCalls ? { ...stop, stopReason: 'end_turn' } : stop;
-    return this.#closing.map((event) => {
+    return this.closing.map((event) => {
       if (isMap(event.messageStop)) return { ...event, messageStop: withReason(event.messageStop) };
       if (!isMap(event.output)) return event;
       const message = { ...mapOf(event.output.message), content: this.#blocks };
@@ -50,19 +35,16 @@ export class ConverseRewriter implements AnswerRewriter {
     const given = numberOf(payload.contentBlockIndex);
     const text = texts.get(event);
     if (text === undefined) {
-      const contentBlockIndex = this.#numbers.of(given);
+      const contentBlockIndex = this.numbers.of(given);
       return [contentBlockIndex === given ? event : { [type]: { ...payload, contentBlockIndex } }];
     }
     if (type !== 'contentBlockStart') return [];
-    if (text === '') {
-      this.#numbers.leaveOut(given);
-      return [];
-    }
     // A text block has no event that starts it.
-    const contentBlockIndex = this.#numbers.of(given);
-    return [
-      { contentBlockDelta: { contentBlockIndex, delta: { text } } },
-      { contentBlockStop: { contentBlockIndex } },
-    ];
+    return this.numbers
+      .ofNotice(given, text !== '')
+      .flatMap((contentBlockIndex) => [
+        { contentBlockDelta: { contentBlockIndex, delta: { text } } },
+        { contentBlockStop: { contentBlockIndex } },
+      ]);
   }
 }

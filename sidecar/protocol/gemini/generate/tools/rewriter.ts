@@ -1,41 +1,30 @@
 // Rewrites a Gemini answer, replacing each withheld call with a text part.
 
 import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-import { type Texts, textsOf, withTexts } from '../../../tool-calls/unfinished-calls.ts';
+import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
 import { partsOf } from './reader.ts';
 
-export class ContentRewriter implements AnswerRewriter {
-  readonly #id: string;
-  /** The events from the one with the finishReason on. A plain answer is such an event. */
-  #closing: JsonObject[] = [];
+/** An answer closes with the event that has the finishReason. */
+export class ContentRewriter extends PieceRewriter {
   /** The candidates of the previous answer's closing events. Their parts and sources go with the next event. */
   #carried: JsonObject[] = [];
 
-  constructor(id: string) {
-    this.#id = id;
+  protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {
+    const candidates = mapsOf(given.candidates);
+    const isSame =
+      texts.size === 0 && this.#carried.length === 0 && (given.responseId ?? this.id) === this.id;
+    const event = isSame || candidates.length === 0 ? given : this.#withTexts(given, texts);
+    const isClosing = this.closing.length > 0 || candidates.some(({ finishReason }) => finishReason);
+    return isClosing ? this.defer(event) : [event];
   }
 
-  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts = textsOf(notices);
-    return events.flatMap((given) => {
-      const candidates = mapsOf(given.candidates);
-      const isSame =
-        texts.size === 0 && this.#carried.length === 0 && (given.responseId ?? this.#id) === this.#id;
-      const event = isSame || candidates.length === 0 ? given : this.#withTexts(given, texts);
-      if (this.#closing.length === 0 && !candidates.some(({ finishReason }) => finishReason)) return [event];
-      this.#closing.push(event);
-      return [];
-    });
-  }
-
-  next(): void {
-    this.#carried = this.#closing.flatMap(({ candidates }) => mapsOf(candidates));
-    this.#closing = [];
+  override next(): void {
+    this.#carried = this.closing.flatMap(({ candidates }) => mapsOf(candidates));
+    super.next();
   }
 
   end(): JsonObject[] {
-    return this.#closing;
+    return this.closing;
   }
 
   #withTexts(event: JsonObject, texts: Texts): JsonObject {
@@ -53,6 +42,6 @@ export class ContentRewriter implements AnswerRewriter {
       };
       return { ...sources, ...candidate, content };
     });
-    return { ...event, candidates, responseId: this.#id || undefined };
+    return { ...event, candidates, responseId: this.id || undefined };
   }
 }

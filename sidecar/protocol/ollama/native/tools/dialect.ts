@@ -16,7 +16,7 @@ export const tools: ToolDialect = {
   namesEvents: false,
   hasJsonLines: true,
   createReader: () => new NativeChatReader(),
-  createRewriter: () => new NativeChatRewriter(),
+  createRewriter: (answerId) => new NativeChatRewriter(answerId),
   toResult: (call, content) => ({
     role: 'tool',
     tool_name: mapOf(call.function).name,

@@ -31,7 +31,7 @@ export class NativeChatReader implements ToolCallReader {
     return calls.map((part) => {
       this.#calls.push(part);
       const { name, arguments: args } = mapOf(part.function);
-      return { part, index: 0, names: namesOfTool(textOf(name)), args: toArguments(args) };
+      return { part, pieces: [part], index: 0, names: namesOfTool(textOf(name)), args: toArguments(args) };
     });
   }
 

@@ -3,38 +3,32 @@
 import { isMap, type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { addMessage, merge } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
-export class NativeChatRewriter implements AnswerRewriter {
-  /** The line with `done`. A plain answer is such a line. */
-  #closing: JsonObject[] = [];
+/** An answer closes with the line that has `done`. */
+export class NativeChatRewriter extends PieceRewriter {
   /** The message in the previous answer's closing line. It is sent with the next line. */
   #carried: Record<string, unknown> | undefined;
   /** They follow all text of their answer, so that they show where it ends. */
   #notices = '';
 
-  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
-    const texts = new Map(Array.from(notices, ([{ part }, notice]) => [part, notice?.text ?? '']));
-    return events.flatMap((given) => {
-      const event = this.#withTexts(given, texts);
-      if (this.#closing.length === 0 && given.done !== true) return [event];
-      this.#closing.push(event);
-      return [];
-    });
+  protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {
+    const event = this.#withTexts(given, texts);
+    return this.closing.length > 0 || given.done === true ? this.defer(event) : [event];
   }
 
-  next(): void {
+  override next(): void {
     this.#carried = {};
-    for (const { message } of this.#closing) addMessage(this.#carried, mapOf(message));
-    this.#closing = [];
+    for (const { message } of this.closing) addMessage(this.#carried, mapOf(message));
+    super.next();
   }
 
   end(): JsonObject[] {
     const unfinished = { message: { role: 'assistant', content: this.#notices }, done: false };
-    return this.#notices === '' ? this.#closing : [unfinished, ...this.#closing];
+    return this.#notices === '' ? this.closing : [unfinished, ...this.closing];
   }
 
-  #withTexts(event: JsonObject, texts: ReadonlyMap<JsonObject, string>): JsonObject {
+  #withTexts(event: JsonObject, texts: Texts): JsonObject {
     const { message } = event;
     if (!isMap(message)) return event;
     const calls = mapsOf(message.tool_calls);

@@ -1,7 +1,6 @@
 // Finds the tool calls in a chat completion. Their deltas may interleave, so a choice's calls are complete only at its
 // finish_reason.
 
-import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
   type JsonObject,
@@ -12,12 +11,8 @@ import {
   textOf,
   toArguments,
 } from '../../../json/json.ts';
-import {
-  type ModelAnswer,
-  type ToolCall,
-  type ToolCallReader,
-  toStray,
-} from '../../../tool-calls/tool-dialect.ts';
+import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
+import { MAX_CALLS, type ModelAnswer, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { CALL_FIELDS, merge, thinkingLengthsOf } from './deltas.ts';
 import { hasSilentTokens } from './logprobs.ts';
 
@@ -26,15 +21,11 @@ export const LEGACY = 'function_call';
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
-/** `key` is the value by which deltas refer to the call. */
-type OpenCall = { readonly choice: number; readonly key: unknown; readonly part: Record<string, unknown> };
-
 /** The parts of the assembled answer are the message without its calls, and then each call. */
-export class ChatReader implements ToolCallReader {
+export class ChatReader extends CallReader {
+  /** All calls of a choice are unfinished until its end, and no piece is kept. */
+  protected override readonly maxUnfinished = MAX_CALLS;
   readonly #message: Record<string, unknown> = { role: 'assistant' };
-  readonly #calls: JsonObject[] = [];
-  #open: OpenCall[] = [];
-  #id = '';
   #hasChoices = false;
   #finishReason: unknown;
   /**
@@ -44,19 +35,19 @@ export class ChatReader implements ToolCallReader {
   #finishesEarly = false;
   #awaitsCall = false;
 
-  get isInCall(): boolean {
-    return this.#open.length > 0 || this.#awaitsCall;
+  override get isInCall(): boolean {
+    return super.isInCall || this.#awaitsCall;
   }
 
-  get answer(): ModelAnswer {
+  override get answer(): ModelAnswer {
     const canContinue = !this.#hasChoices && WHOLE.has(this.#finishReason);
-    const parts = [this.#message, ...this.#calls.filter((call) => !isStray(call))];
-    return { id: this.#id, parts, canContinue, thinkingLengths: thinkingLengthsOf(this.#message) };
+    const parts = [this.#message, ...this.parts.filter((call) => !isStray(call))];
+    return { id: this.id, parts, canContinue, thinkingLengths: thinkingLengthsOf(this.#message) };
   }
 
   read(event: JsonObject): ToolCall[] {
     const { id, choices } = event;
-    this.#id ||= textOf(id);
+    this.id ||= textOf(id);
     const calls: ToolCall[] = [];
     for (const { index, delta, message, logprobs, finish_reason } of mapsOf(choices)) {
       const choice = numberOf(index);
@@ -71,17 +62,17 @@ export class ChatReader implements ToolCallReader {
     return calls;
   }
 
-  end(): ToolCall[] {
-    return this.#open.splice(0).map(toCall);
+  protected toCall(call: UnfinishedCall): ToolCall {
+    const { part, index } = call;
+    if (isStray(part)) return toStray(part, numberOf(index));
+    const { name, input, arguments: args } = mapOf(part.function ?? part.custom);
+    return toToolCall(call, name, isMap(part.function) ? args : { input });
   }
 
   #finish(choice: number): ToolCall[] {
-    if (this.#finishesEarly) return [];
-    const calls = this.#open.filter((call) => call.choice === choice).map(toCall);
-    this.#finishesEarly = calls.some(mayContinue);
-    if (this.#finishesEarly) return [];
-    this.#open = this.#open.filter((call) => call.choice !== choice);
-    return calls;
+    const calls = this.unfinished(choice);
+    this.#finishesEarly ||= calls.some((call) => mayContinue(this.toCall(call)));
+    return this.#finishesEarly ? [] : calls.map((call) => this.close(call));
   }
 
   #add(choice: number, delta: JsonObject, isStream: boolean): void {
@@ -95,9 +86,8 @@ export class ChatReader implements ToolCallReader {
     let call = this.#openCallOf(choice, key, delta);
     if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
-      call = { choice, key, part: {} };
-      this.#open.push(call);
-      this.#calls.push(call.part);
+      call = this.open(choice, {}, [], key);
+      this.parts.push(call.part);
     }
     merge(call.part, delta, ['index']);
   }
@@ -106,12 +96,10 @@ export class ChatReader implements ToolCallReader {
    * An id counts for more than an index, unless the delta names a tool. A delta with neither continues the last call
    * without an index, else the last call.
    */
-  #openCallOf(choice: number, key: unknown, delta: JsonObject): OpenCall | undefined {
-    const own = this.#open.filter(
-      (open) => open.choice === choice && (open.key === LEGACY) === (key === LEGACY),
-    );
+  #openCallOf(choice: number, key: unknown, delta: JsonObject): UnfinishedCall | undefined {
+    const own = this.unfinished(choice).filter((open) => (open.key === LEGACY) === (key === LEGACY));
     const byId = own.filter(({ part }) => delta.id && part.id === delta.id);
-    const hasKey = (open: OpenCall): boolean => open.key === key;
+    const hasKey = (open: UnfinishedCall): boolean => open.key === key;
     if (key === undefined || key === null) return byId.at(-1) ?? own.findLast(hasKey) ?? own.at(-1);
     return byId.findLast(hasKey) ?? (isStray(delta) ? byId.at(-1) : undefined) ?? own.findLast(hasKey);
   }
@@ -156,15 +144,4 @@ function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
 /** Arguments whose labels lead to no call with a name. */
 function isStray(part: JsonObject): boolean {
   return !mapOf(part.function ?? part.custom).name;
-}
-
-function toCall({ choice, part }: OpenCall): ToolCall {
-  if (isStray(part)) return toStray(part, choice);
-  const { name, input, arguments: args } = mapOf(part.function ?? part.custom);
-  return {
-    part,
-    index: choice,
-    names: namesOfTool(textOf(name)),
-    args: toArguments(isMap(part.function) ? args : { input }),
-  };
 }

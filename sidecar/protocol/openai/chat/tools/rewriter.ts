@@ -1,27 +1,23 @@
 // Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
-import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';
+import type { Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { addMessage, merge } from './deltas.ts';
 import { toCallFields } from './history.ts';
 import { hasSilentTokens } from './logprobs.ts';
 import { isPlain, mayContinue } from './reader.ts';
 
-export class ChatRewriter implements AnswerRewriter {
-  readonly #id: string;
+export class ChatRewriter extends CallRewriter {
   /** The number of calls that the agent has received, by choice. */
   readonly #callCounts = new Map<number, number>();
   /** The joined message of plain answers, by choice. */
   readonly #messages = new Map<number, Record<string, unknown>>();
-  /** The indexes of `reasoning_details` go on across answers, because clients join the items by them. */
-  readonly #details = new PartNumbers();
-  #isFirst = true;
-  #closing: JsonObject[] = [];
 
   constructor(id: string, callsBefore: number, details = 0) {
-    this.#details.of(details - 1);
-    this.#id = id;
+    super(id);
+    // The indexes of `reasoning_details` go on across answers, because clients join the items by them.
+    this.numbers.of(details - 1);
     this.#callCounts.set(0, callsBefore);
   }
 
@@ -29,7 +25,7 @@ export class ChatRewriter implements AnswerRewriter {
     const last = events.findLast(({ choices }) => mapsOf(choices).length > 0) ?? {};
     const choices = mapsOf(last.choices);
     if (choices.some((choice) => isPlain(last, choice))) {
-      this.#closing.push({
+      this.closing.push({
         ...last,
         choices: choices.map((choice) => this.#rewriteWhole(choice, calls, notices)),
       });
@@ -50,12 +46,6 @@ export class ChatRewriter implements AnswerRewriter {
     ];
   }
 
-  next(): void {
-    this.#isFirst = false;
-    this.#details.next();
-    this.#closing = [];
-  }
-
   end(): JsonObject[] {
     const stopped = (choice: JsonObject): JsonObject => {
       const promisesCalls = choice.finish_reason === 'tool_calls' || choice.finish_reason === 'function_call';
@@ -63,9 +53,9 @@ export class ChatRewriter implements AnswerRewriter {
         ? { ...choice, finish_reason: 'stop' }
         : choice;
     };
-    return this.#closing.map((event) => ({
+    return this.closing.map((event) => ({
       ...event,
-      id: this.#id,
+      id: this.id,
       choices: mapsOf(event.choices).map(stopped),
     }));
   }
@@ -102,8 +92,8 @@ export class ChatRewriter implements AnswerRewriter {
     const ends = choices
       .filter(({ finish_reason }) => finish_reason)
       .map((choice) => ({ ...choice, delta: {}, logprobs: null }));
-    const isUsage = isMap(event.usage) && (choices.length === 0 || this.#closing.length > 0);
-    if (ends.length > 0 || isUsage) this.#closing.push({ ...event, choices: ends });
+    const isUsage = isMap(event.usage) && (choices.length === 0 || this.closing.length > 0);
+    if (ends.length > 0 || isUsage) this.closing.push({ ...event, choices: ends });
     const rest = choices.flatMap(({ finish_reason, ...choice }) => {
       const delta = this.#restOf(mapOf(choice.delta));
       const hasMore = !finish_reason && Object.values({ ...choice, index: 0, delta: 0 }).some(Boolean);
@@ -115,13 +105,13 @@ export class ChatRewriter implements AnswerRewriter {
   /** Clients concatenate a repeated role like text, so only the first answer sends it. */
   #restOf(delta: JsonObject): JsonObject {
     const renumbered = (item: JsonObject) =>
-      typeof item.index === 'number' ? { ...item, index: this.#details.of(item.index) } : item;
+      typeof item.index === 'number' ? { ...item, index: this.numbers.of(item.index) } : item;
     const reasoning_details = delta.reasoning_details && mapsOf(delta.reasoning_details).map(renumbered);
-    return { ...delta, ...toCallFields([]), reasoning_details, role: this.#isFirst ? delta.role : undefined };
+    return { ...delta, ...toCallFields([]), reasoning_details, role: this.isFirst ? delta.role : undefined };
   }
 
   #toChunk(like: JsonObject, choices: readonly JsonObject[]): JsonObject {
-    return { ...like, id: this.#id, choices, usage: undefined };
+    return { ...like, id: this.id, choices, usage: undefined };
   }
 }
 

@@ -1,9 +1,12 @@
 // Filters the tools that a responses request offers.
 
-import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import {
+  namesOfProviderTool,
+  namesOfRemoteServer,
+  namesOfRemoteTool,
+} from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { RUN_BY_CALLER } from '../request.ts';
@@ -61,9 +64,7 @@ function offerOf(tool: JsonObject): Offer {
   if (RUN_BY_CALLER.has(type)) return { names: namesOf(tool), isRunByProvider: false };
   if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true };
   const server = textOf(tool.server_label);
-  const names = tool.name
-    ? [...namesOfTool(textOf(tool.name), server), 'remote_mcp']
-    : namesOfRemoteServer(server);
+  const names = tool.name ? namesOfRemoteTool(tool.name, server) : namesOfRemoteServer(server);
   return { names, isRunByProvider: true };
 }
 

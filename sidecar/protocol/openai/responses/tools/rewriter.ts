@@ -2,28 +2,21 @@
 // different one.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';
 import type { ToolNotice } from '../../../tool-calls/notice.ts';
-import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
-import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import type { Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 import { NOTICE_ITEM } from './history.ts';
 import { repeatedItems } from './same-items.ts';
 
 const LAST_EVENT = /^response\.(completed|incomplete|failed|cancelled|done)$/;
 
-export class ResponseRewriter implements AnswerRewriter {
-  readonly #id: string;
-  readonly #numbers = new PartNumbers();
+export class ResponseRewriter extends CallRewriter {
   /** What stands for each call of the current answer in its output: a notice or nothing. Undefined if it is allowed. */
   readonly #shown = new Map<JsonObject, JsonObject[] | undefined>();
   /** The output of earlier answers. */
   readonly #output: JsonObject[] = [];
   #sequence: number | undefined;
-  #closing: JsonObject[] = [];
-
-  constructor(id: string) {
-    this.#id = id;
-  }
 
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     this.#sequence ??= numberOf(events[0]?.sequence_number);
@@ -43,20 +36,19 @@ export class ResponseRewriter implements AnswerRewriter {
     return rewritten.map((event) => this.#numbered(event));
   }
 
-  next(): void {
-    this.#numbers.next();
+  override next(): void {
     this.#output.push(
-      ...(this.#closing.map((event) => this.#outputOf(event)).find(({ length }) => length > 0) ?? []),
+      ...(this.closing.map((event) => this.#outputOf(event)).find(({ length }) => length > 0) ?? []),
     );
     this.#shown.clear();
-    this.#closing = [];
+    super.next();
   }
 
   end(): JsonObject[] {
-    return this.#closing.map((last) => {
+    return this.closing.map((last) => {
       const hasOutput = mapOf(last.response ?? last).output !== undefined;
       const whole = {
-        id: this.#id,
+        id: this.id,
         output: hasOutput ? [...this.#output, ...this.#outputOf(last)] : undefined,
       };
       return isMap(last.response)
@@ -67,12 +59,12 @@ export class ResponseRewriter implements AnswerRewriter {
 
   #pass(event: JsonObject): JsonObject[] {
     if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
-      this.#closing = [...this.#closing.slice(-1), event];
+      this.closing = [...this.closing.slice(-1), event];
       return [];
     }
     if (isMap(event.response)) return [];
     if (typeof event.output_index !== 'number') return [event];
-    const output_index = this.#numbers.of(event.output_index);
+    const output_index = this.numbers.of(event.output_index);
     return [output_index === event.output_index ? event : { ...event, output_index }];
   }
 
@@ -83,9 +75,8 @@ export class ResponseRewriter implements AnswerRewriter {
   }
 
   #replace(index: number, notice: ToolNotice | undefined): JsonObject[] {
-    if (notice !== undefined) return toEvents(this.#numbers.of(index), notice);
-    this.#numbers.leaveOut(index);
-    return [];
+    const numbers = this.numbers.ofNotice(index, notice !== undefined);
+    return notice === undefined ? [] : numbers.flatMap((number) => toEvents(number, notice));
   }
 
   #numbered(event: JsonObject): JsonObject {

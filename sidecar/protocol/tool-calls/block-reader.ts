@@ -1,0 +1,78 @@
+// Reads the numbered blocks of an answer, which events start, extend and stop, as Anthropic and Bedrock stream them.
+
+import { type JsonObject, mapOf, numberOf, parseExactly, toArguments } from '../json/json.ts';
+import { assign, CallReader, toToolCall, type UnfinishedCall } from './call-reader.ts';
+import { type ToolCall, toStray } from './tool-dialect.ts';
+
+type Part = Record<string, unknown>;
+
+/** An index is whatever the event carries. Each method returns the calls that its event completes. */
+export abstract class BlockReader extends CallReader {
+  /** The latest block at each index. That of an event without an index is at `undefined`. */
+  readonly #latest = new Map<unknown, Part>();
+  /** The JSON text so far of each call that the provider runs. */
+  readonly #providerInputs = new Map<Part | undefined, string>();
+
+  /** The object with the `name` and `input` of a call. */
+  protected abstract useOf(part: Part): Part;
+
+  /** The part in which to assemble a new block, and who runs it if it calls a tool. */
+  protected abstract toPart(block: JsonObject): [part: Part, runner?: 'agent' | 'provider'];
+
+  protected at(index: unknown): Part | undefined {
+    return this.#latest.get(index ?? undefined);
+  }
+
+  /** Reads blocks that come whole, and the reason for which the model stopped, if it is given. */
+  protected readWhole(blocks: readonly JsonObject[], stopReason: unknown): ToolCall[] {
+    if (typeof stopReason === 'string')
+      this.canContinue = stopReason === 'tool_use' || stopReason === 'end_turn';
+    return blocks.flatMap((block, index) => [...this.start(index, block, block), ...this.stop(index)]);
+  }
+
+  /** `piece` is the event, or the block itself if it came whole. */
+  protected start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
+    // While a call at the same index lacks arguments, the next pieces may be its own.
+    const over = this.unfinished(index)
+      .filter(({ input }) => input !== '' && toArguments(input) !== undefined)
+      .map((call) => this.close(call));
+    const [part, runner] = this.toPart(block);
+    this.parts.push(part);
+    this.#latest.set(index, part).set(undefined, part);
+    if (runner === 'agent') this.open(index, part, [piece]);
+    if (runner === 'provider') this.#providerInputs.set(part, '');
+    return over;
+  }
+
+  /** Adds JSON text to the arguments of a call. */
+  protected addInput(index: unknown, json: string, event: JsonObject): ToolCall[] {
+    const call = assign(event, this.unfinished(index));
+    const input = this.#providerInputs.get(this.at(index));
+    if (call !== undefined) call.input += json;
+    else if (input !== undefined) this.#providerInputs.set(this.at(index), input + json);
+    else return [toStray(event, numberOf(index))];
+    return [];
+  }
+
+  /** Takes any other event of a block. True if that block is an open call. */
+  protected claim(index: unknown, event: JsonObject): boolean {
+    const calls = this.unfinished(index).filter(({ part }) => part === this.at(index));
+    return assign(event, calls) !== undefined;
+  }
+
+  protected stop(index: unknown, event?: JsonObject): ToolCall[] {
+    const part = this.at(index);
+    const input = this.#providerInputs.get(part);
+    if (part !== undefined && input) this.useOf(part).input = mapOf(parseExactly(input));
+    const call = this.unfinished(index).at(-1);
+    if (call === undefined) return [];
+    if (event !== undefined) call.pieces.push(event);
+    return [this.close(call)];
+  }
+
+  protected toCall(call: UnfinishedCall): ToolCall {
+    const use = this.useOf(call.part);
+    use.input = call.input === '' ? (use.input ?? {}) : mapOf(parseExactly(call.input));
+    return toToolCall(call, use.name, call.input || use.input);
+  }
+}

@@ -1,0 +1,87 @@
+// What the rewriters of all APIs share: the events that wait for the end, and the numbers of the parts.
+
+import type { JsonObject } from '../json/json.ts';
+import type { AnswerRewriter, Notices, ToolCall } from './tool-dialect.ts';
+
+/** The text in place of each piece of the withheld calls: the notice for a call's first piece, and otherwise ''. */
+export type Texts = ReadonlyMap<JsonObject, string>;
+
+export abstract class CallRewriter implements AnswerRewriter {
+  /** The id that the agent knows. */
+  protected readonly id: string;
+  protected readonly numbers = new PartNumbers();
+  /** The events that end the current answer. A plain answer is such an event. */
+  protected closing: JsonObject[] = [];
+  protected isFirst = true;
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  abstract rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
+
+  next(): void {
+    this.numbers.next();
+    this.closing = [];
+    this.isFirst = false;
+  }
+
+  abstract end(hasCalls: boolean): JsonObject[];
+}
+
+/** For an API in which a text can stand wherever a piece of a call does. */
+export abstract class PieceRewriter extends CallRewriter {
+  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
+    const texts = new Map<JsonObject, string>();
+    for (const [{ pieces = [] }, notice] of notices)
+      for (const [at, piece] of pieces.entries()) texts.set(piece, at === 0 ? (notice?.text ?? '') : '');
+    return events.flatMap((event) => this.rewriteEvent(event, texts));
+  }
+
+  protected abstract rewriteEvent(event: JsonObject, texts: Texts): JsonObject[];
+
+  /** Keeps an event for the end. Returns what the agent gets now. */
+  protected defer(event: JsonObject): JsonObject[] {
+    this.closing.push(event);
+    return [];
+  }
+}
+
+/** Replaces the withheld ones among parts whose text is `{text}`. */
+export function withTexts(parts: readonly JsonObject[], texts: Texts): JsonObject[] {
+  return parts
+    .filter((part) => texts.get(part) !== '')
+    .map((part) => (texts.has(part) ? { text: texts.get(part) } : part));
+}
+
+/** Renumbers the parts of a stream for the agent, so that there are no gaps, across several answers. */
+class PartNumbers {
+  #first = 0;
+  #next = 0;
+  #leftOut: number[] = [];
+
+  /** The agent's index for the part with this provider index. */
+  of(index: number): number {
+    const number = this.#toNumber(index);
+    this.#next = Math.max(this.#next, number + 1);
+    return number;
+  }
+
+  /** The index for the notice of a withheld part. None if it has no notice: the later parts then move up. */
+  ofNotice(index: number, hasNotice: boolean): number[] {
+    if (hasNotice) return [this.of(index)];
+    this.#next = Math.max(this.#next, this.#toNumber(index));
+    this.#leftOut.push(index);
+    return [];
+  }
+
+  /** Starts the next answer, in which the provider counts from 0 again. */
+  next(): void {
+    this.#first = this.#next;
+    this.#leftOut = [];
+  }
+
+  #toNumber(index: number): number {
+    return this.#first + index - this.#leftOut.filter((each) => each < index).length;
+  }
+}
