@@ -2,6 +2,7 @@
 
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
+  /** Without its numbers. */
   readonly call: number;
   /** Equal for the same call with the same result. */
   readonly same: number;
@@ -44,10 +45,6 @@ export class Conversation {
   score = 0;
   /** Like `calls`, but with those whose results were only like earlier ones. */
   alikeCalls = 0;
-  /** How often a failure has come back, whatever succeeded in between; 0 unless it came with the latest call. */
-  relapses = 0;
-  /** Calls in a row that only failed, in whatever way. */
-  failures = 0;
   /** What `calls` have cost. */
   spentMicros = 0;
   /** True once people have been notified of these calls. */
@@ -56,21 +53,24 @@ export class Conversation {
   sinceMs = 0;
   /** The hashes of each result, in the order of `NewItem`, without `call`. */
   readonly #seen = new Uint32Array(HASHES * MEMORY).fill(UNUSED);
+  /** How often a failure has come back, whatever succeeded in between. */
   #relapses = 0;
+  /** Calls in a row that only failed, in whatever way. */
+  #failures = 0;
   #failedCall = 0;
   #next = 0;
   #length = 0;
 
   /**
    * Counts a call if its history has grown. The same length means a retry after an error. A shorter history is a new
-   * run of the same task, and clears the remembered results.
+   * run of the same task, and clears the remembered results. Returns the longest count of calls that may be a loop.
    */
-  take({ length, news }: ConversationTurn, nowMs: number): void {
+  take({ length, news }: ConversationTurn, nowMs: number): number {
     if (length < this.#length) this.#seen.fill(UNUSED);
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
-    if (hasGrown) this.#countFailures(news);
+    const failures = hasGrown ? this.#countFailures(news) : 0;
     let known = news.length === 0 ? NEW : KNOWN;
     for (const each of news) known = Math.min(known, this.#remember(each));
     if (hasGrown) {
@@ -80,6 +80,7 @@ export class Conversation {
     }
     if (known < MOVED) this.resetCounts();
     if (known === NEW) this.alikeCalls = 0;
+    return Math.max(this.alikeCalls, failures);
   }
 
   /** Ends the run of calls that brought nothing new. */
@@ -91,14 +92,17 @@ export class Conversation {
   }
 
   /** The count of relapses starts again with a new failure, and when the call that failed succeeds. */
-  #countFailures(news: readonly NewItem[]): void {
+  #countFailures(news: readonly NewItem[]): number {
     const failed = news.findLast(({ failure }) => failure !== 0);
-    if (failed !== undefined) this.#relapses = this.#seen.includes(failed.same) ? this.#relapses + 1 : 0;
-    else if (news.some(({ call }) => call === this.#failedCall)) this.#relapses = 0;
-    this.#failedCall = failed?.call ?? this.#failedCall;
-    this.relapses = failed === undefined ? 0 : this.#relapses;
-    this.failures =
-      failed !== undefined && news.every(({ failure }) => failure !== 0) ? this.failures + 1 : 0;
+    this.#failures = failed && news.every(({ failure }) => failure !== 0) ? this.#failures + 1 : 0;
+    if (failed === undefined) {
+      if (news.some(({ call }) => call === this.#failedCall)) this.#relapses = 0;
+      return 0;
+    }
+    const isBack = this.#seen.includes(failed.call === this.#failedCall ? failed.failure : failed.same);
+    this.#relapses = isBack ? this.#relapses + 1 : 0;
+    this.#failedCall = failed.call;
+    return Math.max(this.#relapses, this.#failures < MEMORY ? 0 : this.#failures);
   }
 
   /** Remembers a result, and returns how well it was already known. */

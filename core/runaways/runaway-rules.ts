@@ -94,17 +94,13 @@ export class RunawayRules {
     return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
   }
 
-  /**
-   * Records the provider's response status. Only 429 and 5xx count for hammering: other errors are the caller's to fix.
-   */
+  /** Records the provider's status. Only 429 and 5xx count for hammering: other errors are the caller's to fix. */
   answered(call: HashedCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
-    if (status !== 429 && status < 500) this.#errorRuns.delete(key);
-    else
-      (this.#errorRuns.get(key) ?? this.#errorRuns.set(key, new UpstreamErrorRun())).addError(
-        nowMs,
-        retryAfterMs,
-      );
+    if (status === 429 || status >= 500) {
+      const run = this.#errorRuns.get(key) ?? this.#errorRuns.set(key, new UpstreamErrorRun());
+      run.addError(nowMs, retryAfterMs);
+    } else this.#errorRuns.delete(key);
   }
 
   /** Records the cost of a call. */
@@ -121,16 +117,17 @@ export class RunawayRules {
   ): RuleVerdict | undefined {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
-    conversation.take(turn, nowMs);
-    const { calls, score, alikeCalls, relapses, failures, spentMicros, isNotified, sinceMs } = conversation;
-    if (score < NOTE_AT)
-      return toDoubt(subject, Math.max(alikeCalls, relapses, failures < STOP_AT ? 0 : failures));
+    const doubts = conversation.take(turn, nowMs);
+    const { score, spentMicros, isNotified, sinceMs } = conversation;
+    const isCertain = score >= NOTE_AT;
+    if (!isCertain && (doubts === 0 || doubts % DOUBT_EVERY !== 0)) return undefined;
+    const calls = isCertain ? conversation.calls : doubts;
     const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
     if (act === 'hold') conversation.isNotified = true;
     if (act === 'stop') conversation.resetCounts();
     const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
     const waitedMs = nowMs - sinceMs;
-    return { rule: 'nothing_new', act, subject, isFirst, calls, isCertain: true, spentMicros, waitedMs };
+    return { rule: 'nothing_new', act, subject, isFirst, calls, isCertain, spentMicros, waitedMs };
   }
 
   #judgePause({ conversation: subject, target }: HashedCall, nowMs: number): RuleVerdict | undefined {
@@ -165,10 +162,4 @@ export class RunawayRules {
     const forMs = untilMs - nowMs;
     return { rule: 'explosion', act: 'hold', subject, isFirst: !isNotified, forMs, agents, isNested };
   }
-}
-
-function toDoubt(subject: number, calls: number): RuleVerdict | undefined {
-  if (calls === 0 || calls % DOUBT_EVERY !== 0) return undefined;
-  const doubt = { calls, isCertain: false, spentMicros: 0, waitedMs: 0 };
-  return { rule: 'nothing_new', act: 'note', subject, isFirst: false, ...doubt };
 }

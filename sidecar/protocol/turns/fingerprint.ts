@@ -27,22 +27,22 @@ const TICKING = anyOf(
   // Durations.
   /(?<!\w\d)(?:\d{0,9}[hm] ?\d){0,2}[\d.]{0,20}(?:[mh]| ?(?:[mµn]?s|sec(?:ond)?s?|min(?:ute)?s?))\b(?! left| remaining)/,
   // Numbers that are labelled as times or attempts.
-  /(?<=(?:[Tt]ime|stamp|\bts|_at|At|\bnow|[Ee]lapsed|[Tt]ook|[Dd]uration|[Ww]aited|[Aa]ttempts?|[Rr]etr(?:y|ies)|\b[Pp]olls?)(?:_?(?:[Mm]?s|[Ss]ec(?:onds)?|[Cc]ount))?\W{1,5}\d)[\d.:]*/,
+  /(?<=(?:[Tt]ime|stamp|\bts|_at|At|\bnow|[Ee]lapsed|[Tt]ook|[Dd]uration|[Ww]aited|"seconds|[Aa]ttempts?|[Rr]etr(?:y|ies)|\b[Pp]olls?)(?:_?(?:[Mm]?s|[Ss]ec(?:onds)?|[Cc]ount))?\W{1,5}\d)[\d.:]*/,
 );
 /** The end of a progress bar of tqdm, and the head of a finished command's output in Codex. */
 const FRAMES = /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+(?!\w|\n.*\nProcess running)/;
 const CLOCKS = new RegExp(`${START.source}(?:${TICKING.source})|${FRAMES.source}`, 'g');
 
-/** How long a call waits, which does not make it another call. */
-const WAITS = /(?:sleep|timeout|delay)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/gi;
+/** How long a call waits and how often it was tried, which does not make it another call. */
+const WAITS = /(?:sleep|timeout|delay|attempt)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/gi;
 /** What belongs to one request rather than to what it asked for: its id, or a login's nonce. */
 const REQUEST_IDS =
   /(?:(?:req(?:uest)?|trace|correlation|span|ray|chunk)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+/gi;
 const SCRIPTS = /<script[^<]*/g;
-/** Where a failure happened. */
-const LINES = /\bline \d+/gi;
+const NUMBERS = /\d+/g;
 /** What a failing program makes up: UUIDs, addresses in memory and temporary paths. */
 const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
+const NOISE = [CLOCKS, SCRIPTS, REQUEST_IDS, RANDOM];
 /** Whatever has an id's label, and paths, addresses and words with digits. Amounts and small numbers remain. */
 const IDS = anyOf(
   'gi',
@@ -59,11 +59,11 @@ const FAILURE = anyOf(
   /(?:\bHTTP[/\d.]{0,4}|status[ _]?(?:code)?)\W{1,5}[45]\d\d\b|^[45]\d\d [a-z]+ ?[a-z]*(?::|$)/,
   /["'](?:(?:ok|success)\W{2,4}false|is_?error\W{2,4}true|status\W{3,6}(?:error|fail))/,
   /["']error(?:s|_?code|_?message)?\\?["']: ?[[{\\"'\s]{1,20}[a-z]/,
-  /\n\s{1,8}at \S{1,200} ?\(.{1,200}:\d+\)|npm (?:ERR!|error)|\b(?<![a-z] )[1-9]\d{0,5} fail(?:ed|ing)\b|\b(?:build|tests?) fail/,
+  /\n\s{1,8}at .{1,200}:\d+\)|npm (?:ERR!|error)|\b(?<![a-z] )[1-9]\d{0,5} fail(?:ed|ing)\b|\b(?:build|tests?) fail/,
 );
 /** These words make a failure only of a short text that is no record. */
 const FAILURE_WORDS =
-  /\b(?<!\b(?:0|no|without) )(?:\w{0,40}(?:error|exception)|crash\w*|failed|fatal|denied|refused|rejected|forbidden|unauthori[sz]ed|unavailable|invalid|timed out|exceeded|too many|cannot|could not|unable to|not (?:found|allowed|permitted|complete)|no such|hook feedback|limit hit)\b(?!\W{1,3}0\b)/i;
+  /\b(?<!\b(?:0|no|without) )(?:\w{0,40}(?:error|exception)|crash\w*|failed|fatal|denied|refused|rejected|forbidden|unauthori[sz]ed|unavailable|invalid|timed out|exceeded|too many|bad (?:gateway|request)|cannot|could not|unable to|not (?:found|allowed|permitted|complete)|no such|hook feedback|limit hit)\b(?!(?: \w+:)?\W{1,3}0\b)/i;
 /** JSON, or a line of a log. */
 const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 
@@ -81,7 +81,6 @@ const BARRIER =
 const NO_CAUSE =
   /error|command|process|failed|exit(?:ed)?|with|return|code|status|std(?:out|err)|output|\d/gi;
 
-const NO_FAILURE = { failure: 0, wording: 0, lines: 0 };
 const END_LENGTH = 400;
 /** The longest text that different calls or results are expected to share, as "ok" or the arguments of a poll. */
 const SHORT = 200;
@@ -91,12 +90,16 @@ const MAX_QUOTES = 32;
 /** Takes time in proportion to both lengths, so the caller shortens long texts. */
 export function fingerprintOf({ call: asked, text, isFailure }: CallResult): NewItem {
   const call = asked.replace(WAITS, '');
-  const ends =
-    text.length > 2 * END_LENGTH ? `${text.slice(0, END_LENGTH)}\n${text.slice(-END_LENGTH)}` : text;
-  if (!isFailure && !readsAsFailure(text, ends)) return ofSuccess(call, withoutAtEnds(text, CLOCKS));
-  if (!MISS.test(ends) || MEANS.test(ends)) return ofFailure(call, text, BARRIER.test(ends));
-  const same = crc32(withoutNoise(text), crc32(call));
-  return { ...NO_FAILURE, call: crc32(call), same, alike: same };
+  const [head, , tail] = partsOf(text);
+  const ends = `${head}\n${tail}`.trimEnd();
+  const item = { call: crc32(without(call, RANDOM, NUMBERS)), failure: 0, wording: 0, lines: 0 };
+  if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...ofSuccess(call, text) };
+  if (!MISS.test(ends) || MEANS.test(ends)) return { ...item, ...ofFailure(call, text, BARRIER.test(ends)) };
+  // An answer to a lookup is a line, or JSON. More may be a program that fails, whatever it was asked.
+  const plain = without(text, ...NOISE);
+  const same = crc32(plain, crc32(call));
+  const isAnswer = !ends.includes('\n') || ends.startsWith('{');
+  return { ...item, same, alike: isAnswer ? same : crc32(without(plain, NUMBERS)) };
 }
 
 function readsAsFailure(text: string, ends: string): boolean {
@@ -105,55 +108,48 @@ function readsAsFailure(text: string, ends: string): boolean {
 }
 
 /** Alike, but for numbers, are the results of searches and of one long call; and one long result of different calls. */
-function ofSuccess(call: string, text: string): NewItem {
+function ofSuccess(call: string, result: string): Pick<NewItem, 'same' | 'alike'> {
+  const text = withoutAtEnds(result, CLOCKS);
   const isLong = call.length > SHORT;
   // An edit that is shown back has made its file longer, which is no news.
   const isEdit = isLong && phrasesOf(call).some((phrase) => text.includes(phrase));
   const same = crc32(isEdit ? withoutAtEnds(text, /\b\d+ (?:more )?lines/g) : text, crc32(call));
-  const isSearch = !isLong && SEARCH.test(call);
-  const rest = isSearch
-    ? unquoted(text, call).replace(/\d+/g, '')
-    : withoutAtEnds(text.replace(SCRIPTS, ''), isLong ? /\d+/g : REQUEST_IDS);
-  const alike = crc32(rest, isSearch || (rest.length > SHORT && !isLong) ? 1 : crc32(call));
-  return { ...NO_FAILURE, call: crc32(call), same, alike };
+  if (!isLong && SEARCH.test(call)) return { same, alike: crc32(without(text, ...phrasesOf(call), NUMBERS)) };
+  const rest = withoutAtEnds(without(text, SCRIPTS), isLong ? NUMBERS : REQUEST_IDS);
+  return { same, alike: crc32(rest, rest.length > SHORT && !isLong ? 0 : crc32(call)) };
 }
 
-function ofFailure(call: string, text: string, isBarrier: boolean): NewItem {
-  const cause = withoutNoise(unquoted(text, call))
-    .replace(IDS, '')
-    .replace(/[\s!-/:-@[-`{-~]+/g, '');
+function ofFailure(call: string, text: string, isBarrier: boolean): Omit<NewItem, 'call'> {
+  const phrases = phrasesOf(call);
+  const cause = without(text, ...phrases, ...NOISE, IDS, /[\s!-/:-@[-`{-~]+/g);
   const isNamed = (id: string): boolean => id.length > 3 && text.includes(id);
   const barsAll = isBarrier && !call.match(IDS)?.slice(0, MAX_QUOTES).some(isNamed);
   return {
-    call: crc32(call),
     same: crc32(cause, crc32(call)),
-    alike: crc32(cause.replace(/\d+/g, '')),
-    failure: cause.length < SHORT && !barsAll && cause.replace(NO_CAUSE, '') === '' ? 0 : crc32(cause),
-    wording: crc32(barsAll ? call : phrasesOf(call).join().replace(IDS, '').replace(/\d+/g, '')),
-    lines: crc32(text.match(LINES)?.join() ?? ''),
+    alike: crc32(without(cause, NUMBERS)),
+    failure: cause.length < SHORT && !barsAll && without(cause, NO_CAUSE) === '' ? 0 : crc32(cause),
+    wording: crc32(barsAll ? call : without(phrases.join(), IDS, NUMBERS)),
+    lines: crc32(text.match(/\bline \d+/gi)?.join() ?? ''),
   };
 }
 
 /** Arguments of three words or more are wording. Shorter ones name an item. */
-const phrasesOf = (call: string): string[] =>
-  call
-    .split(/\\.|["\n]/)
-    .filter((part) => /\S \S+ \S/.test(part))
-    .slice(0, MAX_QUOTES);
+function phrasesOf(call: string): string[] {
+  const parts = call.split(/\\.|["\n]/);
+  return parts.filter((part) => /\S \S+ \S/.test(part)).slice(0, MAX_QUOTES);
+}
 
-const unquoted = (text: string, call: string): string =>
-  phrasesOf(call).reduce((rest, phrase) => rest.replaceAll(phrase, ''), text);
+function partsOf(text: string): [head: string, middle: string, tail: string] {
+  if (text.length <= 2 * END_LENGTH) return [text, '', ''];
+  return [text.slice(0, END_LENGTH), text.slice(END_LENGTH, -END_LENGTH), text.slice(-END_LENGTH)];
+}
 
 /** Most results are successes, so their cost is bounded: between the ends, every character counts. */
 function withoutAtEnds(text: string, noise: RegExp): string {
-  if (text.length <= 2 * END_LENGTH) return text.replace(noise, '');
-  return (
-    text.slice(0, END_LENGTH).replace(noise, '') +
-    text.slice(END_LENGTH, -END_LENGTH) +
-    text.slice(-END_LENGTH).replace(noise, '')
-  );
+  const [head, middle, tail] = partsOf(text);
+  return without(head, noise) + middle + without(tail, noise);
 }
 
-function withoutNoise(text: string): string {
-  return text.replace(CLOCKS, '').replace(SCRIPTS, '').replace(REQUEST_IDS, '').replace(RANDOM, '');
+function without(text: string, ...parts: (RegExp | string)[]): string {
+  return parts.reduce<string>((rest, part) => rest.replaceAll(part, ''), text);
 }

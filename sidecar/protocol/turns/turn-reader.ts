@@ -93,7 +93,8 @@ function* toNews(
   const calls = answer.filter((piece) => piece.kind === 'call');
   const texts: string[] = [];
   for (const { tool, args } of calls) {
-    texts.push(yield* shortened([tool, ...[args].flat().map(toJsonText)], 'call'));
+    const parts = [args].flat().map((part) => (typeof part === 'string' ? part : JSON.stringify(part ?? '')));
+    texts.push(yield* shortened([tool, ...parts], 'call'));
     if (needsPauses) yield;
   }
   const byId = new Map(calls.map(({ id }, at) => [id, texts[at]]));
@@ -121,15 +122,8 @@ function* ofResult(call: string, { content, isFailure = false }: ToolResult): St
 /** Beside results, clients add tagged reminders in which a count of tokens or turns changes. */
 function ofMessage(said: string | undefined, text: string): NewItem {
   const isReminder = said === undefined && text.startsWith('<');
-  return fingerprintOf({
-    call: said ?? '',
-    text: isReminder ? text.replace(/\d+/g, '') : text,
-    isFailure: false,
-  });
-}
-
-function toJsonText(args: unknown): string {
-  return typeof args === 'string' ? args : JSON.stringify(args ?? '');
+  const counted = isReminder ? text.replace(/\d+/g, '') : text;
+  return fingerprintOf({ call: said ?? '', text: counted, isFailure: false });
 }
 
 /** An agent without tool calls writes its thoughts first, and then its action. Only the action counts, if there is one. */
@@ -143,13 +137,10 @@ function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH =
   const text = texts.join('\n');
   const end = SEARCHED_LENGTH[of] / 2;
   if (text.length <= 2 * end) return text;
-  const checksum = yield* checksumOf(text.slice(end, -end));
+  const checksum = yield* inSteps(text.slice(end, -end), crc32, 0);
   const letters = String(checksum).replace(/\d/g, (digit) => 'ghijklmnop'.charAt(Number(digit)));
   return `${text.slice(0, end)} ${letters} ${text.slice(-end)}`;
 }
-
-// Hashes a user's first message. The hash identifies the conversation in stored quarantines, so its value must never
-// change.
 
 /** The hash of the first user message; SEED if none of the first items has user text. */
 function* openingOf(history: History): Steps<number> {
@@ -161,33 +152,27 @@ function* openingOf(history: History): Steps<number> {
   return SEED;
 }
 
-/** `hashString`, in steps. */
-function* hashInSteps(text: string): Steps<number> {
-  let hash = hashString(text.slice(0, HASH_STEP_LENGTH));
-  for (let from = HASH_STEP_LENGTH; from < text.length; from += HASH_STEP_LENGTH) {
-    yield;
-    hash = hashString(text.slice(from, from + HASH_STEP_LENGTH), hash);
-  }
-  return hash;
-}
-
 function* recall(history: History, at: number): Steps<number | undefined> {
   const table = remembered.get(history.dialect) ?? new RecentTable<number, string>(REMEMBERED_ITEMS);
   remembered.set(history.dialect, table);
   const bytes = history.bytesAt(at);
-  const key = `${bytes.length} ${yield* checksumOf(bytes)}`;
+  const key = `${bytes.length} ${yield* inSteps(bytes, crc32, 0)}`;
   const hash = table.get(key) ?? (yield* hashOfItem(history, at));
   return hash === undefined ? undefined : table.set(key, hash);
 }
 
-function* checksumOf(data: Buffer | string): Steps<number> {
-  let checksum = 0;
+/** Applies a hash function that can go on from an earlier value. */
+function* inSteps<T extends Buffer | string>(
+  data: T,
+  add: (part: T, hash: number) => number,
+  seed: number,
+): Steps<number> {
+  let hash = seed;
   for (let from = 0; from < data.length; from += HASH_STEP_LENGTH) {
     if (from > 0) yield;
-    const to = from + HASH_STEP_LENGTH;
-    checksum = crc32(typeof data === 'string' ? data.slice(from, to) : data.subarray(from, to), checksum);
+    hash = add(data.slice(from, from + HASH_STEP_LENGTH) as T, hash);
   }
-  return checksum;
+  return hash;
 }
 
 /** Undefined if the item has no user text. */
@@ -196,7 +181,7 @@ function* hashOfItem(history: History, at: number): Steps<number | undefined> {
   for (const piece of yield* history.piecesAt(at)) {
     if (piece.kind !== 'message' || !piece.isOfUser) continue;
     for (const text of textsOf(piece.content)) {
-      hash = mix(hash ?? SEED, yield* hashInSteps(text));
+      hash = mix(hash ?? SEED, yield* inSteps(text, hashString, SEED));
       if (history.needsPauses) yield;
     }
   }

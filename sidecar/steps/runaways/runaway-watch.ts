@@ -76,11 +76,8 @@ export class RunawayWatch {
     const { plan } = this;
     const { clock, stops } = this.#parts;
     if (plan === undefined) return undefined;
-    const verdict = this.#rules.judge(
-      seen,
-      clock.nowMs(),
-      plan.action === 'Quarantine' && stops.mayQuarantine,
-    );
+    const mayStop = plan.action === 'Quarantine' && stops.mayQuarantine;
+    const verdict = this.#rules.judge(seen, clock.nowMs(), mayStop);
     if (verdict === undefined) return undefined;
     const detail = this.#report(call, verdict, plan);
     if (plan.action === 'Alert') return undefined;
@@ -150,12 +147,8 @@ export class RunawayWatch {
     metrics.runawayCalls.at({ policy: policyLabel(policy), action, rule, act }).add(1);
     if (act === 'note') return '';
     const resume = stops.toResume(toRunawayId(verdict.subject));
-    const sentences = toSentences(verdict, {
-      agent,
-      resume,
-      wallMs: clock.wallMs(),
-      isEnforced: action !== 'Alert',
-    });
+    const isEnforced = action !== 'Alert';
+    const sentences = toSentences(verdict, { agent, resume, wallMs: clock.wallMs(), isEnforced });
     if (!verdict.isFirst) return sentences;
     const named = rule === 'hammering' ? `${agent}: ${sentences}` : sentences;
     onEvent({ kind: 'runaway', sentences: named });

@@ -33,6 +33,7 @@ describe('after the same call', () => {
     '{"id":‹70001|70002›,"error":null,"errors":[]}',
     '{"id":‹70001|70002›,"title":"Error: cannot log in"}',
     '2026-03-04 10:00:00 ERROR payment of order ‹70001|70002› failed',
+    'run ‹70001|70002› ok\nFailed checks: 0',
     'batch ‹70001|70002›: 0 failed, no error',
     'Error: SKU-‹1001|1002› not found',
     'Error: ‹disk full|no route›',
@@ -72,6 +73,7 @@ describe('after the same call', () => {
     'Chunk ID: ‹bace6c|a36dac›\nWall time: 5.01 seconds\nProcess running with session ID 7',
     '{"status":"pending","request_id":"‹a1|b2›"}',
     'Exit code 1\n‹12|11› failed',
+    'Error: worker ‹41|97›\nthe lock is already taken',
     'Error: stopped after ‹12000|13000› of 90000 rows',
   ])('%s is only alike', (text) => {
     expect(second(both(text))).toBe('alike');

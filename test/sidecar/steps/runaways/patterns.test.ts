@@ -9,7 +9,9 @@ import { turns as chat } from '../../../../sidecar/protocol/openai/chat/turns.ts
 import { turns as responses } from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import { readTurn } from '../../protocol/turn-of.ts';
 import { HEALTHY } from './patterns/healthy.ts';
+import { HEALTHY_2 } from './patterns/healthy-2.ts';
 import { LOOPING } from './patterns/looping.ts';
+import { LOOPING_2 } from './patterns/looping-2.ts';
 import type { PatternTurn } from './patterns/pattern.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };
@@ -98,23 +100,25 @@ function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: numbe
 
 describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('in %s', (api) => {
   it('no healthy pattern gets a note, a hold or a stop in 60 calls', () => {
-    const met = Object.entries(HEALTHY).filter(([, pattern]) => play(pattern, api, 60).some(Boolean));
+    const met = Object.entries({ ...HEALTHY, ...HEALTHY_2 }).filter(([, pattern]) =>
+      play(pattern, api, 60).some(Boolean),
+    );
     expect(met.map(([name]) => name)).toEqual([]);
   });
 
-  it('28 of 30 loops get at least a note within 20 calls, each as the docs say', () => {
-    const rows = Object.entries(LOOPING).map(([name, pattern]) => {
-      const acts = play(pattern, api, 20);
-      return {
-        name,
-        firsts: ['note', 'hold', 'stop'].map((act) => acts.indexOf(act) + 1 || '-').join(' | '),
-      };
-    });
-    const table = [...Map.groupBy(rows, ({ firsts }) => firsts)]
-      .map(([firsts, group]) => `| ${group.map(({ name }) => name).join('; ')} | ${firsts} |`)
-      .join('\n');
+  it.each([
+    ['first', LOOPING],
+    ['second', LOOPING_2],
+  ])('28 loops of the %s set get at least a note within 20 calls, as the docs say', (set, patterns) => {
+    const loops = Object.entries(patterns).map(([name, pattern]) => ({ name, acts: play(pattern, api, 20) }));
+    const counts = ['note', 'hold', 'stop'].map(
+      (act) => loops.filter(({ acts }) => acts.includes(act)).length,
+    );
+    const missed = loops.filter(({ acts }) => !acts.includes('note')).map(({ name }) => name);
     const page = readFileSync(new URL('../../../../docs/project/performance.md', import.meta.url), 'utf8');
-    expect(/^\| loop \|.*\n.*\n((?:\|.*\n)*)/m.exec(page)?.[1]).toBe(`${table}\n`);
-    expect(rows.filter(({ firsts }) => /\d/.test(firsts)).length).toBeGreaterThanOrEqual(28);
+    expect(page.split('\n').find((line) => line.startsWith(`| ${set} set, tuned`))).toBe(
+      `| ${set} set, tuned | 0 / 0 / 0 | ${counts.join(' / ')} | ${missed.join('; ')} |`,
+    );
+    expect(counts[0]).toBeGreaterThanOrEqual(28);
   });
 });
