@@ -40,7 +40,7 @@ export class SseEvents {
   private base = 0;
   /** The offset of the first unread byte in the chunk. */
   private pos = 0;
-  /** The offsets of the next LF and CR in the chunk, at or after `pos`; the chunk's length if there is none. */
+  /** The offsets of the next LF and CR in the chunk, or its length if there is none. Stale if before `pos`. */
   private lineFeed = 0;
   private carriageReturn = 0;
   /** The chunk ended in a CR. An LF at the start of the next chunk belongs to it. */
@@ -68,8 +68,19 @@ export class SseEvents {
     this.chunk = chunk;
     this.pos = 0;
     if (this.markBytes === this.base) this.skipMark();
-    this.lineFeed = find(chunk, LINE_FEED, this.pos);
-    this.carriageReturn = find(chunk, CARRIAGE_RETURN, this.pos);
+    this.lineFeed = -1;
+    this.carriageReturn = -1;
+  }
+
+  /** The offset in the chunk at which the next event begins; -1 if an event or a line is under way. */
+  get boundary(): number {
+    const isBetween = this.line === 'new' && !this.endsInReturn && (this.from < 0 || this.isWhole);
+    return isBetween ? this.pos : -1;
+  }
+
+  /** Leaves out the complete events from `boundary` to this offset in the chunk. */
+  skipTo(end: number): void {
+    this.pos = end;
   }
 
   next(): boolean {

@@ -10,7 +10,8 @@ import type { UsageCollector } from '../usage-collector.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
 import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
 import { OutputMeter } from './output-meter.ts';
-import { SseEvents } from './sse-events.ts';
+import { MAX_EVENT_BYTES, SseEvents } from './sse-events.ts';
+import type { TextEvents } from './text-events.ts';
 
 const LOWER_H = 0x68;
 const LOWER_L = 0x6c;
@@ -28,11 +29,13 @@ export type StreamShape = {
   readonly report: KeySearch;
   /** Events with a usage report repeat earlier text. */
   readonly repeatsText: boolean;
+  /** The events that are only counted. Their text must be all that `OutputMeter` finds in them. */
+  readonly texts?: TextEvents;
 };
 
 /** Removes events from a stream. */
 export interface EventFilter {
-  /** Called when `events` is at a complete event. */
+  /** Called when `events` is at a complete event, unless that is one of the shape's `texts`. */
   see(events: SseEvents, hasReport: boolean): void;
   /** Called after all events of the chunk. Returns the bytes for the client. */
   take(events: SseEvents, chunk: Buffer): Buffer;
@@ -70,7 +73,8 @@ const DONE_TYPE = 'response.done';
 
 /**
  * Reads the events of one stream. Without a filter, every byte passes unchanged. An event with text and no report is
- * only searched, not parsed. The first is an exception, because some servers name the model only in events with text.
+ * not parsed: it is matched if it is one of the shape's `texts`, and otherwise searched. The first is an exception,
+ * because some servers name the model only in events with text.
  */
 export class StreamReader implements UsageReader {
   ending: AnswerEnd = 'open';
@@ -80,7 +84,7 @@ export class StreamReader implements UsageReader {
   private readonly filter: EventFilter | undefined;
   private readonly events = new SseEvents((piece) => this.readPiece(piece));
   private readonly output = new OutputMeter();
-  /** The size of the text in events without a `delta`. */
+  /** The size of the text that `output` has not counted. */
   private textBytes = 0;
   private served: Served = {};
   /** The reader of the current event, if that is too long to buffer. */
@@ -112,7 +116,9 @@ export class StreamReader implements UsageReader {
     const { events, filter } = this;
     if (events.from < 0 && isBareError(chunk)) this.close('failed');
     events.push(chunk);
-    while (events.next()) this.readEvent();
+    // A pattern has no bound of its own on the length of an event.
+    const piece = this.shape.texts && chunk.length <= MAX_EVENT_BYTES ? chunk.toString('latin1') : '';
+    for (this.countTexts(piece); events.next(); this.countTexts(piece)) this.readEvent();
     return filter === undefined ? chunk : filter.take(events, chunk);
   }
 
@@ -120,6 +126,15 @@ export class StreamReader implements UsageReader {
     if (this.events.flush()) this.readEvent();
     if (this.hasBegun) this.close('failed');
     return this.filter?.end(this.events) ?? EMPTY;
+  }
+
+  /** Counts and skips the text events that come next in the chunk, which `piece` has as latin1. */
+  private countTexts(piece: string): void {
+    const { texts } = this.shape;
+    const start = this.events.boundary;
+    if (texts === undefined || start < 0 || !this.hadText) return;
+    this.textBytes += texts.count(piece, start);
+    this.events.skipTo(texts.end);
   }
 
   private readPiece(piece: Buffer): void {

@@ -7,8 +7,11 @@ import type { Socket } from 'node:net';
 /** With larger batches, peers and the sidecar end up waiting for each other. */
 const MAX_WAITING = 16;
 
+/** A waiting write takes in the next ones to its socket, up to about this size. */
+const MAX_JOINED_BYTES = 16 * 1_024;
+
 type Written = (() => void) | undefined;
-type Write = { readonly socket: Socket; readonly text: string; readonly written: Written };
+type Write = { readonly socket: Socket; text: string; written: Written };
 
 let waiting: Write[] = [];
 /** The callbacks of writes that completed in this turn. */
@@ -21,13 +24,18 @@ let hasWritten = false;
  * another way, or closing it.
  */
 export function writeInBatch(socket: Socket, text: string, written?: () => void): void {
-  if (hasWritten) {
-    if (waiting.push({ socket, text, written }) >= MAX_WAITING) flushBatch();
+  if (!hasWritten) {
+    hasWritten = true;
+    setImmediate(endTurn);
+    write(socket, text, written);
     return;
   }
-  hasWritten = true;
-  setImmediate(endTurn);
-  write(socket, text, written);
+  // TLS hands over each record of a read by itself, and a provider sends a record for each event.
+  const last = waiting.at(-1);
+  if (last?.socket === socket && last.written === undefined && last.text.length < MAX_JOINED_BYTES) {
+    last.text += text;
+    last.written = written;
+  } else if (waiting.push({ socket, text, written }) >= MAX_WAITING) flushBatch();
 }
 
 /** Flushes all pending writes. */

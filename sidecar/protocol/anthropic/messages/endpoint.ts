@@ -7,6 +7,7 @@ import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { label, TEXT, TextEvents } from '../../read-answer/text-events.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { MessageUsage } from './message-usage.ts';
 import { parseInSteps, parseRequest } from './request.ts';
@@ -54,6 +55,11 @@ const EVENT = {
   error: 'error',
 } as const;
 
+/** The events with a piece of text or of thinking. */
+export const texts = new TextEvents(
+  String.raw`\{"type":"content_block_delta",${label('index')},"delta":\{"type":"(?:text_delta","text|thinking_delta","thinking)":${TEXT}\} *\}`,
+);
+
 /**
  * `message_start` reports the input and one output token. Each `message_delta` reports the totals so far. So a stream
  * that is cut before its `message_delta` reports the true input, but far too little output. Settlement then takes the
@@ -64,6 +70,7 @@ const STREAM: StreamShape = {
   longEvent: shapeOf({ ...EVENT, delta: shapeOf({ text: 'text', thinking: 'text', partial_json: 'text' }) }),
   report: new KeySearch('usage'),
   repeatsText: false,
+  texts,
 };
 
 export const messages: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };

@@ -8,6 +8,7 @@ import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { label, objectWith, TEXT, TextEvents } from '../../read-answer/text-events.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
@@ -32,12 +33,31 @@ const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) 
 /** The text fields of a delta. Images and audio are in other fields. */
 const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
 
+/** A delta with one text, and its choice. Tokens in `logprobs` may spell out a tool call, so they do not match. */
+const TEXT_DELTA = objectWith(
+  `"(?:content|reasoning|reasoning_content)":${TEXT}`,
+  '(?:"role":"assistant"|"(?:content|reasoning|reasoning_content|refusal|tool_calls)":null)',
+);
+const TEXT_CHOICE = objectWith(
+  `"delta":${TEXT_DELTA}`,
+  `(?:${label('index')}|"(?:logprobs|finish_reason)":null)`,
+);
+
+/** The chunks with a piece of text or of reasoning. */
+export const texts = new TextEvents(
+  objectWith(
+    String.raw`"choices":\[${TEXT_CHOICE}\]`,
+    label('id|object|created|model|service_tier|system_fingerprint|usage|obfuscation'),
+  ),
+);
+
 /** A stream of chunks. If requested, `usage` is near the end of every chunk, and is null in all but one. */
 const CHAT_STREAM: StreamShape = {
   event: shapeOf(CHUNK),
   longEvent: shapeOf({ ...CHUNK, choices: shapeOf({ ...REPORT, delta: DELTA, text: 'text' }) }),
   report: new KeySearch('usage'),
   repeatsText: false,
+  texts,
 };
 
 /**

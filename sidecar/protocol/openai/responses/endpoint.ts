@@ -11,6 +11,7 @@ import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { label, objectWith, TEXT, TextEvents } from '../../read-answer/text-events.ts';
 import { readTokens } from '../../token-count.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
@@ -124,6 +125,12 @@ const RESPONSE_ANSWER = shapeOf({
 
 const EVENT = { type: 'type', response: shapeOf({ ...STATE, output: shapeOf(ITEM) }) } as const;
 
+const TEXT_TYPE = String.raw`"type":"response\.(?:output_text|reasoning_text|reasoning_summary_text)\.delta"`;
+const LABEL = label('sequence_number|item_id|(?:output|content|summary)_index|logprobs|obfuscation');
+
+/** The events with a piece of text or of reasoning. */
+export const texts = new TextEvents(objectWith(`${TEXT_TYPE},(?:${LABEL},)*"delta":${TEXT}`, LABEL));
+
 /**
  * A stream. Its first and its last events repeat the whole response: its instructions, its tools, and all of its output.
  * Usage comes with `response.completed`, `response.incomplete` or `response.failed`.
@@ -133,4 +140,5 @@ const RESPONSE_STREAM: StreamShape = {
   longEvent: shapeOf({ ...EVENT, delta: 'text' }),
   report: new KeySearch('response'),
   repeatsText: true,
+  texts,
 };

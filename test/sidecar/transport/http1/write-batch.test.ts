@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, type Server, Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
@@ -41,6 +41,19 @@ describe('of the writes of one turn', () => {
     for (const { socket } of opened) socket.destroy();
     const received = await Promise.all(opened.map(({ peer }) => text(peer)));
     expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
+  });
+
+  it('those to one socket after the first leave together', async () => {
+    const writes: string[] = [];
+    const socket = new Socket();
+    socket._write = (data, _encoding, done) => {
+      writes.push(String(data));
+      done();
+    };
+    await nextTurn();
+    for (const piece of 'abcd') writeInBatch(socket, piece);
+    await nextTurn();
+    expect(writes).toEqual(['a', 'bcd']);
   });
 
   it('none is lost or out of order when its connection is broken off', async () => {

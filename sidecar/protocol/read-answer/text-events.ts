@@ -1,0 +1,46 @@
+// Recognizes the events of a stream that carry nothing but text. Nearly all events do, so they are only counted.
+//
+// A pattern spells out every byte of such an event: each key is listed, and no value but the text has an escape or
+// members. So an event with anything else, such as a tool call, usage or an error, cannot match. It is read in full.
+// Patterns also run as machine code from their second use, while a sidecar with few calls runs the rest unoptimized.
+
+const UNESCAPED = String.raw`[^"\\\0-\x1f]*`;
+
+/** In a pattern, the place of the text: a JSON string that is not empty. */
+export const TEXT = String.raw`"(?!")(${UNESCAPED}(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})${UNESCAPED})*)"`;
+
+/** The pattern of a member whose key matches `keys`, and a value that holds nothing: a word, a count, null or `[]`. */
+export function label(keys: string): string {
+  return String.raw`"(?:${keys})":(?:"${UNESCAPED}"|null|0|[1-9]\d*|\[\])`;
+}
+
+/** The pattern of an object with this member once, and any number of labels around it. */
+export function objectWith(member: string, labels: string): string {
+  return String.raw`\{(?:${labels},)*${member}(?:,${labels})*\}`;
+}
+
+/** The text events of one API. */
+export class TextEvents {
+  /** After `count`, the offset behind the last event that it counted. */
+  end = 0;
+  private readonly pattern: RegExp;
+
+  /** `data` is the pattern of an event's JSON, with `TEXT` in it once. */
+  constructor(data: string) {
+    this.pattern = new RegExp(String.raw`(?:event: [\w.]+\n)?data: ${data} *\n\n`, 'y');
+  }
+
+  /** The size of the text, with escapes as written, in the complete text events that follow `start`. `piece` is latin1. */
+  count(piece: string, start: number): number {
+    const { pattern } = this;
+    let textBytes = 0;
+    this.end = pattern.lastIndex = start;
+    while (this.end < piece.length) {
+      const text = pattern.exec(piece)?.[1];
+      if (text === undefined) break;
+      textBytes += text.length;
+      this.end = pattern.lastIndex;
+    }
+    return textBytes;
+  }
+}
