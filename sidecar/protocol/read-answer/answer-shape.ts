@@ -3,6 +3,7 @@
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
 import type { ReportPart, UsageCollector } from '../usage-collector.ts';
+import type { Echoes } from './echoes.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -20,10 +21,20 @@ export const MAX_WORD_BYTES = 256;
  * - error: an error, unless it is null.
  * - text: text that the model generated.
  * - result: the requested result, which is not text.
+ * - echo: of no interest, but often long and the same in several events.
  * - a `Word` or `SearchCount`: a string.
  * - a shape: an object of that shape, or a list of them.
  */
-export type Part = ReportPart | 'detail' | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
+export type Part =
+  | ReportPart
+  | 'detail'
+  | 'error'
+  | 'text'
+  | 'result'
+  | 'echo'
+  | Word
+  | SearchCount
+  | AnswerShape;
 /** The searches that a document reports. */
 export type Searches = { webSearches: number; fileSearches: number };
 /** Receives a string that may indicate a search, and updates the document's counts. */
@@ -89,8 +100,9 @@ export function readAnswer(
   scan: JsonScan,
   shape: AnswerShape,
   report: UsageCollector,
+  echoes?: Echoes,
 ): AnswerFields | undefined {
-  const reading = new Reading(scan, report);
+  const reading = new Reading(scan, report, echoes);
   return reading.readWhole(shape) ? reading : undefined;
 }
 
@@ -103,14 +115,16 @@ class Reading implements AnswerFields, JsonVisitor {
   fileSearches = 0;
   private readonly scan: JsonScan;
   private readonly report: UsageCollector;
+  private readonly echoes: Echoes | undefined;
   /** The last commit function for each part. They run once the document is complete. */
   private readonly accepts: { [Each in ReportPart]?: () => void } = {};
   /** The same for every detail. Most documents have none. */
   private details: (() => void)[] | undefined = undefined;
 
-  constructor(scan: JsonScan, report: UsageCollector) {
+  constructor(scan: JsonScan, report: UsageCollector, echoes: Echoes | undefined) {
     this.scan = scan;
     this.report = report;
+    this.echoes = echoes;
   }
 
   readWhole(shape: AnswerShape): boolean {
@@ -138,13 +152,20 @@ class Reading implements AnswerFields, JsonVisitor {
       const index = scan.keyIn(keys);
       const part = index < 0 ? undefined : parts[index];
       if (part === 'detail') this.readDetail(keys.names[index] ?? '');
+      else if (part === 'echo') this.skipEcho();
       else if (part !== undefined) this.readPart(part);
       else if (isText) scan.walk(this);
       else scan.skip();
     }
   }
 
-  private readPart(part: Exclude<Part, 'detail'>): void {
+  private skipEcho(): void {
+    const { scan, echoes } = this;
+    if (echoes !== undefined && isSomething(scan.peek())) echoes.skip(scan);
+    else scan.skip();
+  }
+
+  private readPart(part: Exclude<Part, 'detail' | 'echo'>): void {
     const { scan } = this;
     if (isReport(part)) {
       this.readReport(part);

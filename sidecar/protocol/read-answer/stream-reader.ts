@@ -9,6 +9,7 @@ import { type Served, servedUsage } from '../served-usage.ts';
 import type { UsageCollector } from '../usage-collector.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
 import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
+import { Echoes } from './echoes.ts';
 import { OutputMeter } from './output-meter.ts';
 import { MAX_EVENT_BYTES, SseEvents } from './sse-events.ts';
 import type { TextEvents } from './text-events.ts';
@@ -84,6 +85,7 @@ export class StreamReader implements UsageReader {
   private readonly filter: EventFilter | undefined;
   private readonly events = new SseEvents((piece) => this.readPiece(piece));
   private readonly output = new OutputMeter();
+  private readonly echoes = new Echoes();
   /** The size of the text that `output` has not counted. */
   private textBytes = 0;
   private served: Served = {};
@@ -171,7 +173,7 @@ export class StreamReader implements UsageReader {
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
     if (hasText && !hasReport && this.hadText) return false;
     this.hadText ||= hasText;
-    const found = readAnswer(new JsonScan(bytes, start, end), event, this.report);
+    const found = readAnswer(new JsonScan(bytes, start, end), event, this.report, this.echoes);
     if (found !== undefined) {
       this.textBytes += found.textBytes;
       this.take(found);

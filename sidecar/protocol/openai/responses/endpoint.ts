@@ -123,7 +123,8 @@ const RESPONSE_ANSWER = shapeOf({
   output: shapeOf({ ...ITEM, action: { ...ITEM.action, isText: true } }, 'text'),
 });
 
-const EVENT = { type: 'type', response: shapeOf({ ...STATE, output: shapeOf(ITEM) }) } as const;
+const RESPONSE = shapeOf({ ...STATE, output: shapeOf(ITEM), instructions: 'echo', tools: 'echo' });
+const EVENT = { type: 'type', response: RESPONSE } as const;
 
 const TEXT_TYPE = String.raw`"type":"response\.(?:output_text|reasoning_text|reasoning_summary_text)\.delta"`;
 const LABEL = label('sequence_number|item_id|(?:output|content|summary)_index|logprobs|obfuscation');

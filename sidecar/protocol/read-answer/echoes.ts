@@ -1,0 +1,26 @@
+// Skips the long values that the events of a stream repeat, such as the instructions and tools of an OpenAI response.
+// Comparing their bytes is a hundred times cheaper than scanning them again.
+
+import type { JsonScan } from '../json/json-scan.ts';
+import { MAX_EVENT_BYTES } from './sse-events.ts';
+
+const MIN_BYTES = 1_024;
+
+/** For one stream. A string, list or object that begins with all bytes of another is that value: its end is in them. */
+export class Echoes {
+  private readonly values: Buffer[] = [];
+  private roomBytes = MAX_EVENT_BYTES;
+
+  /** Consumes the string, list or object that `peek` has shown. */
+  skip(scan: JsonScan): void {
+    const { bytes, pos } = scan;
+    const known = this.values.find(
+      (value) => value[0] === bytes[pos] && value.equals(bytes.subarray(pos, pos + value.length)),
+    );
+    if (known !== undefined) scan.pos += known.length;
+    else if (scan.skip() && scan.pos - pos >= MIN_BYTES && scan.pos - pos <= this.roomBytes) {
+      this.values.push(Buffer.from(bytes.subarray(pos, scan.pos)));
+      this.roomBytes -= scan.pos - pos;
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import { describe, expect, it } from 'vitest';
+import { JsonScan } from '../../../../sidecar/protocol/json/json-scan.ts';
+import { responses } from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
+import { Echoes } from '../../../../sidecar/protocol/read-answer/echoes.ts';
+
+const LONG = 'Say "yes". '.repeat(200);
+
+/** For each value in turn: whether it was scanned. Each must end where it does. */
+function scanned(...values: readonly unknown[]): boolean[] {
+  const echoes = new Echoes();
+  return values.map((value) => {
+    const json = JSON.stringify(value);
+    const scan = new JsonScan(Buffer.from(`${json},"next":1`));
+    echoes.skip(scan);
+    expect(scan.pos).toBe(json.length);
+    return scan.values > 0;
+  });
+}
+
+describe('a long value in the events of a stream', () => {
+  it('is scanned only the first time', () => {
+    expect(scanned(LONG, [LONG], LONG, [LONG])).toEqual([true, true, false, false]);
+  });
+
+  it('is not mistaken for one that begins alike', () => {
+    expect(scanned(LONG, `${LONG}"`, LONG.slice(0, -1), [LONG], [LONG, 1])).not.toContain(false);
+  });
+
+  it('is kept only while all of them take at most 64 KiB', () => {
+    const [first, second] = ['a', 'b'].map((letter) => letter.repeat(40_000));
+    expect(scanned(first, second, first, second)).toEqual([true, true, false, true]);
+  });
+
+  it('hides no usage that follows it', () => {
+    const head = { status: 200, contentType: 'text/event-stream', contentEncoding: '' };
+    const reader = responses.createUsageReader({ stream: true, usageSpliced: false }, head);
+    for (const usage of [null, { input_tokens: 3, output_tokens: 7 }]) {
+      const response = { instructions: LONG, tools: [{ description: LONG }], usage };
+      reader.push(Buffer.from(`data: ${JSON.stringify({ response })}\n\n`));
+    }
+    expect(reader.usage()).toMatchObject({ inputTokens: 3, outputTokens: 7 });
+  });
+});
