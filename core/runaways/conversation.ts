@@ -2,7 +2,7 @@
 
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
-  /** Without its numbers. */
+  /** Of its start, without numbers. */
   readonly call: number;
   /** Equal for the same call with the same result. */
   readonly same: number;

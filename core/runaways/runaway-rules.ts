@@ -73,18 +73,13 @@ export class RunawayRules {
   /** For each agent, whether a subagent started it. Agents that started with or during an explosion are not listed. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
 
-  /**
-   * The subjects whose quarantine applies to this call. A family's quarantine spares agents that the main agent started
-   * earlier.
-   */
+  /** The subjects whose quarantine applies to this call. A family's spares agents that the main one began earlier. */
   subjectsOf({ conversation, lineage }: HashedCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
     return isSpared ? [conversation] : [conversation, lineage.family];
   }
 
-  /**
-   * Counts a call that is not stopped, and returns the strongest verdict. A `stop` verdict resets its subject's count.
-   */
+  /** Counts a call that is not stopped, and returns the strongest verdict. A `stop` resets its subject's count. */
   judge(call: HashedCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
     if (ofFamily?.act === 'stop') return ofFamily;

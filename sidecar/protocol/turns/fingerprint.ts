@@ -39,7 +39,7 @@ const WAITS = /(?:sleep|timeout|delay|attempt)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/
 const REQUEST_IDS =
   /(?:(?:req(?:uest)?|trace|correlation|span|ray|chunk)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+/gi;
 const SCRIPTS = /<script[^<]*/g;
-const NUMBERS = /\d+/g;
+const NUMBERS = /\d[\d.:-]*/g;
 /** What a failing program makes up: UUIDs, addresses in memory and temporary paths. */
 const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
 const NOISE = [CLOCKS, SCRIPTS, REQUEST_IDS, RANDOM];
@@ -92,14 +92,18 @@ export function fingerprintOf({ call: asked, text, isFailure }: CallResult): New
   const call = asked.replace(WAITS, '');
   const [head, , tail] = partsOf(text);
   const ends = `${head}\n${tail}`.trimEnd();
-  const item = { call: crc32(without(call, RANDOM, NUMBERS)), failure: 0, wording: 0, lines: 0 };
-  if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...ofSuccess(call, text) };
+  const item = {
+    call: crc32(without(call.slice(0, SHORT), RANDOM, NUMBERS)),
+    failure: 0,
+    wording: 0,
+    lines: 0,
+  };
+  if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...ofSuccess(call, text, ends) };
   if (!MISS.test(ends) || MEANS.test(ends)) return { ...item, ...ofFailure(call, text, BARRIER.test(ends)) };
   // An answer to a lookup is a line, or JSON. More may be a program that fails, whatever it was asked.
   const plain = without(text, ...NOISE);
   const same = crc32(plain, crc32(call));
-  const isAnswer = !ends.includes('\n') || ends.startsWith('{');
-  return { ...item, same, alike: isAnswer ? same : crc32(without(plain, NUMBERS)) };
+  return { ...item, same, alike: /^[^{].*\n/.test(ends) ? crc32(without(plain, NUMBERS)) : same };
 }
 
 function readsAsFailure(text: string, ends: string): boolean {
@@ -107,14 +111,17 @@ function readsAsFailure(text: string, ends: string): boolean {
   return text.length <= END_LENGTH && !RECORD.test(text) && FAILURE_WORDS.test(text);
 }
 
-/** Alike, but for numbers, are the results of searches and of one long call; and one long result of different calls. */
-function ofSuccess(call: string, result: string): Pick<NewItem, 'same' | 'alike'> {
+/** Alike are: the results of searches, or of one long call, but for numbers; and one long result of different calls. */
+function ofSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
   const text = withoutAtEnds(result, CLOCKS);
   const isLong = call.length > SHORT;
   // An edit that is shown back has made its file longer, which is no news.
-  const isEdit = isLong && phrasesOf(call).some((phrase) => text.includes(phrase));
+  const isEdit = isLong && text.includes(' lines') && phrasesOf(call).some((phrase) => text.includes(phrase));
   const same = crc32(isEdit ? withoutAtEnds(text, /\b\d+ (?:more )?lines/g) : text, crc32(call));
-  if (!isLong && SEARCH.test(call)) return { same, alike: crc32(without(text, ...phrasesOf(call), NUMBERS)) };
+  if (!isLong && SEARCH.test(call)) {
+    const hits = without(ends, ...phrasesOf(call), NUMBERS);
+    return { same, alike: crc32(hits.slice(0, SHORT) + hits.slice(-SHORT)) };
+  }
   const rest = withoutAtEnds(without(text, SCRIPTS), isLong ? NUMBERS : REQUEST_IDS);
   return { same, alike: crc32(rest, rest.length > SHORT && !isLong ? 0 : crc32(call)) };
 }

@@ -45,10 +45,7 @@ const REMEMBERED_ITEMS = 512;
  */
 const remembered = new WeakMap<TurnDialect, RecentTable<number, string>>();
 
-/**
- * Reads the turn from an already parsed body and its `itemBounds`. Returns undefined if it has no history. Never
- * throws.
- */
+/** Reads the turn from a parsed body and its `itemBounds`; undefined if it has no history. Never throws. */
 export function* readTurnInSteps(
   scan: JsonScan,
   dialect: TurnDialect,
@@ -126,13 +123,13 @@ function ofMessage(said: string | undefined, text: string): NewItem {
   return fingerprintOf({ call: said ?? '', text: counted, isFailure: false });
 }
 
-/** An agent without tool calls writes its thoughts first, and then its action. Only the action counts, if there is one. */
+/** An agent without tool calls writes its thoughts, and then its action. If there is one, only the action counts. */
 function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
   const text = answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])).join('\n');
   return yield* shortened([text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)))], 'call');
 }
 
-/** Joins texts. The middle of a long one is replaced by its CRC-32, in letters, which nothing takes for a clock or an id. */
+/** Joins texts. The middle of a long one becomes its CRC-32, in letters, which nothing takes for a clock or an id. */
 function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH = 'result'): Steps<string> {
   const text = texts.join('\n');
   const end = SEARCHED_LENGTH[of] / 2;
