@@ -1,0 +1,116 @@
+// The rules for what the agent gets and for what the provider gets, in no API's words.
+
+import { isDeepStrictEqual } from 'node:util';
+import { expect } from 'vitest';
+import { type Fields, isFields } from '../../../../../examples/provider/fields.ts';
+import type { ApiRow, HistoryPiece } from './api-row.ts';
+import { type GeneratedConversation, TOOLS } from './conversation.ts';
+
+const NOTICE = /\n\n\[The tool (\w+) was not run: [^\]]+\]\n\n/g;
+const MARKS = /"cache_control"|"cachePoint"/g;
+const TOOL_NAMES = new RegExp(TOOLS.join('|'), 'g');
+
+/** The pieces of these messages without cache marks, which move with each request and are no part of a prefix. */
+export function piecesIn(row: ApiRow, messages: readonly Fields[]): HistoryPiece[] {
+  return joinTexts(withoutMarks(messages).flatMap((message) => row.piecesOf(message)));
+}
+
+export function textIn(pieces: readonly HistoryPiece[]): string {
+  return ofKind(pieces, 'text')
+    .map(({ text }) => text)
+    .join('');
+}
+
+export function ofKind(pieces: readonly HistoryPiece[], ...kinds: HistoryPiece['kind'][]): HistoryPiece[] {
+  return pieces.filter(({ kind }) => kinds.includes(kind));
+}
+
+/** The tools that the notices name, and the pieces without the notices. */
+export function takeNotices(pieces: readonly HistoryPiece[]): { tools: unknown[]; rest: HistoryPiece[] } {
+  const rest = pieces
+    .map((piece) => (piece.kind === 'text' ? { ...piece, text: piece.text.replaceAll(NOTICE, '') } : piece))
+    .filter(({ kind, text }) => kind !== 'text' || text !== '');
+  return { tools: [...textIn(pieces).matchAll(NOTICE)].map(([, tool]) => tool), rest: joinTexts(rest) };
+}
+
+/** The request apart from its history: only hidden tools are gone, and every cache mark is where it ends the same prefix. */
+export function checkFrame(row: ApiRow, sent: Fields, got: Fields, { hides }: GeneratedConversation): void {
+  const [before, after] = [row.read(sent), row.read(got)];
+  const isKept = (value: unknown): boolean => !hides || !JSON.stringify(value).includes('delete_');
+  const namesIn = (value: unknown): string[] => JSON.stringify(value ?? []).match(TOOL_NAMES) ?? [];
+  const marksIn = (value: unknown): string[] => JSON.stringify(value).match(MARKS) ?? [];
+  // A mark before the first tool would end an empty prefix.
+  const outlineOf = (tools: readonly Fields[]): string[] =>
+    tools
+      .flatMap((tool) => [...namesIn(tool), ...marksIn(tool)])
+      .filter(isKept)
+      .filter((entry, at) => at > 0 || TOOLS.includes(entry));
+  expect(after.rest, 'other fields stay').toEqual(before.rest);
+  expect(withoutMarks(after.tools), 'allowed tools stay').toEqual(withoutMarks(before.tools).filter(isKept));
+  expect(namesIn(after.references), 'no reference is to a missing tool').toEqual(
+    namesIn(before.references).filter(isKept),
+  );
+  expect(outlineOf(after.tools), 'the mark among the tools stays').toEqual(outlineOf(before.tools));
+  expect(marksIn(got).length, 'there are at most 4 marks').toBeLessThanOrEqual(4);
+  expect(marksIn(after.messages), 'the marks in the history stay').toEqual(marksIn(before.messages));
+}
+
+/** What every provider demands of a history. */
+export function checkHistory(pieces: readonly HistoryPiece[]): void {
+  const blank = ofKind(pieces, 'text', 'prompt').filter(({ text }) => text.trim() === '');
+  expect(blank, 'no text is blank').toEqual([]);
+  const keyOf = ({ id, tool }: HistoryPiece): string => String(id ?? tool);
+  const keysOf = (own: readonly HistoryPiece[]): string[] =>
+    own.every(({ id }) => id === undefined) ? own.map(keyOf) : own.map(keyOf).toSorted();
+  let [calls, results]: [HistoryPiece[], HistoryPiece[]] = [[], []];
+  for (const piece of [...pieces, undefined]) {
+    if (piece?.kind === 'result') results.push(piece);
+    else if (results.length > 0 || piece === undefined || piece.kind === 'prompt') {
+      expect(keysOf(results), 'the results of an answer follow it').toEqual(keysOf(calls));
+      [calls, results] = [[], []];
+    }
+    if (piece?.kind === 'call') calls.push(piece);
+  }
+}
+
+/** The history has the model's answers as it gave them, as far as the agent keeps them, and all that the agent wrote. */
+export function checkNothingLost(
+  got: readonly HistoryPiece[],
+  sent: readonly HistoryPiece[],
+  given: readonly HistoryPiece[],
+  { keeps }: GeneratedConversation,
+): void {
+  const own = (pieces: readonly HistoryPiece[]) =>
+    ofKind(pieces, 'prompt', 'result').filter(({ text }) => !text.includes('was not run'));
+  const outlineOf = (pieces: readonly HistoryPiece[]) => [
+    textIn(pieces),
+    ofKind(pieces, 'call').map(({ fields }) => fields),
+  ];
+  expect(own(got), "the agent's prompts and results stay").toEqual(own(sent));
+  expect(outlineOf(got), "the model's texts and calls come back").toEqual(outlineOf(given));
+  if (keeps === 'as it is')
+    expect(
+      joinTexts(ofKind(got, 'text', 'thinking', 'call')),
+      'answers come back as they were given',
+    ).toEqual(joinTexts(given));
+}
+
+/** Streams cut a text anywhere, so neighbours that differ only in their text are one piece. */
+function joinTexts(pieces: readonly HistoryPiece[]): HistoryPiece[] {
+  const joined: HistoryPiece[] = [];
+  for (const piece of pieces) {
+    const last = joined.at(-1);
+    const isCut = (piece.kind === 'text' || piece.kind === 'thinking') && piece.text !== '';
+    if (isCut && last && isDeepStrictEqual({ ...last, text: '' }, { ...piece, text: '' }))
+      joined.splice(-1, 1, { ...last, text: last.text + piece.text });
+    else joined.push(piece);
+  }
+  return joined;
+}
+
+function withoutMarks(list: readonly Fields[]): Fields[] {
+  return JSON.parse(JSON.stringify(list), (key, value: unknown) => {
+    if (Array.isArray(value)) return value.filter((item) => !(isFields(item) && item.cachePoint));
+    return key === 'cache_control' ? undefined : value;
+  });
+}
