@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -69,7 +69,8 @@ export async function startConfigured(
   });
   const deadlineMs = performance.now() + START_MS;
   while (!(await isListening(port))) {
-    if (performance.now() > deadlineMs) throw new Error(`${program} does not listen`);
+    const hasEnded = !existsSync(`/proc/${started.pid}`);
+    if (hasEnded || performance.now() > deadlineMs) throw new Error(`${program} does not listen`);
     await pause(POLL_MS);
   }
   return removingAtStop(directory, started);

@@ -1,8 +1,9 @@
-// LiteLLM's proxy at its cheapest: one worker that forwards, without keys, limits, Redis or a database.
+// LiteLLM's proxy at its cheapest: one worker that forwards, with a master key, and without limits, Redis or a database.
 
 import { installedPath } from '../proof/installed.ts';
 import { LITELLM_ENV } from '../proof/litellm/litellm.ts';
 import { TURN_APIS } from '../turn/apis.ts';
+import { API_KEY } from '../turn/workload.ts';
 import type { ConfiguredProxy, Site } from './configured-proxy.ts';
 
 export const LITELLM: ConfiguredProxy = {
@@ -28,5 +29,5 @@ function configuration({ upstream: { origin } }: Site): string {
       api_key: 'sk-provider',
     },
   }));
-  return JSON.stringify({ model_list: models });
+  return JSON.stringify({ model_list: models, general_settings: { master_key: API_KEY } });
 }

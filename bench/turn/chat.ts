@@ -1,6 +1,7 @@
 // OpenAI's chat completions, as OpenClaw sends them: the system prompt is the first message, and the tools come last.
 
 import {
+  API_KEY,
   argumentPieces,
   argumentsOf,
   FRESH_TOKENS,
@@ -45,7 +46,7 @@ export const CHAT: TurnApi<{ choices: { delta: Delta }[] }> = {
   provider: 'openai',
   path: '/v1/chat/completions',
   model: MODEL,
-  headers: (session) => ({ authorization: 'Bearer sk-bench', 'session-id': session }),
+  headers: (session) => ({ authorization: `Bearer ${API_KEY}`, 'session-id': session }),
   request: (session) => ({
     model: MODEL,
     messages: [{ role: 'system', content: SYSTEM }, { role: 'user', content: `${TASK} ${session}` }, HISTORY],

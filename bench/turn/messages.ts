@@ -2,6 +2,7 @@
 // cache mark moves to the last block in each turn.
 
 import {
+  API_KEY,
   argumentPieces,
   argumentsOf,
   FRESH_TOKENS,
@@ -41,7 +42,7 @@ export const MESSAGES: TurnApi<{ delta?: { text?: string; partial_json?: string 
   model: MODEL,
   headers: (session) => ({
     'anthropic-version': '2023-06-01',
-    'x-api-key': 'sk-bench',
+    'x-api-key': API_KEY,
     'x-claude-code-session-id': session,
   }),
   request: (session) => ({

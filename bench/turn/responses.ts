@@ -2,6 +2,7 @@
 // repeats both in three events of each answer.
 
 import {
+  API_KEY,
   argumentPieces,
   argumentsOf,
   FRESH_TOKENS,
@@ -102,7 +103,7 @@ export const RESPONSES: TurnApi<{ delta?: string }> = {
   provider: 'openai',
   path: '/v1/responses',
   model: MODEL,
-  headers: (session) => ({ authorization: 'Bearer sk-bench', 'session-id': session }),
+  headers: (session) => ({ authorization: `Bearer ${API_KEY}`, 'session-id': session }),
   request: (session) => ({
     model: MODEL,
     instructions: SYSTEM,

@@ -1,5 +1,7 @@
 // What an agent and its model say in every API: the prompt, the tools, and the words of an answer.
 
+import { randomUUID } from 'node:crypto';
+
 /** One API, as a coding agent and its provider speak it. */
 export type TurnApi<Event = never> = {
   readonly name: string;
@@ -24,6 +26,8 @@ export type TurnApi<Event = never> = {
 
 /** Stands for the messages of all turns so far. */
 export const HISTORY = '<history>';
+/** Only LiteLLM checks it. */
+export const API_KEY = `sk-${randomUUID()}`;
 export const TASK = 'Mend the build.';
 export const OUTPUT_TOKENS = 620;
 /** The part of a prompt's tokens that the provider's cache lacks. */
