@@ -65,5 +65,4 @@ for (const base of names.filter(isBase)) {
 }
 starts.printRatio('p50_c1_vs_direct', ({ one }) => one.ratio('flyball', 'direct', 'p50Micros'));
 starts.printRatio('idle_memory_vs_64_mib', ({ idleMib }) => idleMib('flyball') / 64);
-for (const mib of [96, 110])
-  starts.printRatio(`loaded_memory_vs_${mib}_mib`, ({ loadedMib }) => loadedMib('flyball') / mib);
+starts.printRatio('loaded_memory_vs_110_mib', ({ loadedMib }) => loadedMib('flyball') / 110);

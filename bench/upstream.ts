@@ -2,7 +2,6 @@
 //
 // A path with `?pace=N` is answered by 50 server-sent events and a usage event, N milliseconds apart; every other path by
 // a chat completion. Paced events say when they were sent, so that a client can tell how long they travelled.
-// With `&call` the last 10 events are a tool call.
 // Ends when its standard input ends. Run: node bench/upstream.ts [CERTIFICATE_FILE KEY_FILE], with these on TLS
 
 import { readFileSync } from 'node:fs';
@@ -39,23 +38,14 @@ const STREAM_HEAD = Buffer.from(
 );
 const WORD = { index: 0, delta: { content: ' engine' }, finish_reason: null };
 const WORD_EVENT = toEvent(0);
-const CALL_EVENTS = [
-  ...[
-    { id: 'call_1', type: 'function', function: { name: 'read_file', arguments: '' } },
-    ...['{"', 'path', '":"', 'notes', '/engine', '/speed', '.txt', '"}'].map((piece) => ({
-      function: { arguments: piece },
-    })),
-  ].map((call) => toEvent(0, { ...WORD, delta: { tool_calls: [{ index: 0, ...call }] } })),
-  toEvent(0, { index: 0, delta: {}, finish_reason: 'tool_calls' }),
-];
 const USAGE_EVENT = toChunk(
   `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', choices: [], usage: USAGE })}\n\ndata: [DONE]\n\n`,
 );
 
 /** An event with one word. Its send time is in a field that protocol parsers ignore. */
-function toEvent(sentMicros: number, choice: object = WORD): Buffer {
+function toEvent(sentMicros: number): Buffer {
   return toChunk(
-    `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', sentMicros, choices: [choice] })}\n\n`,
+    `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', sentMicros, choices: [WORD] })}\n\n`,
   );
 }
 
@@ -66,9 +56,8 @@ function answer(socket: Socket, head: string): void {
     return;
   }
   socket.write(STREAM_HEAD);
-  const words = head.includes('&call ') ? EVENTS - CALL_EVENTS.length : EVENTS;
   if (pace === '0') {
-    for (let i = 0; i < EVENTS; i++) socket.write(CALL_EVENTS[i - words] ?? WORD_EVENT);
+    for (let i = 0; i < EVENTS; i++) socket.write(WORD_EVENT);
     socket.write(USAGE_EVENT);
     socket.write(LAST_CHUNK);
     return;
@@ -77,7 +66,7 @@ function answer(socket: Socket, head: string): void {
   const stop = (): void => clearInterval(timer);
   const timer = setInterval(() => {
     if (sent++ < EVENTS) {
-      socket.write(CALL_EVENTS[sent - 1 - words] ?? toEvent(Number(process.hrtime.bigint() / 1_000n)));
+      socket.write(toEvent(Number(process.hrtime.bigint() / 1_000n)));
       return;
     }
     stop();
