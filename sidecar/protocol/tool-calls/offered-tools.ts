@@ -48,27 +48,27 @@ const HOLDERS = [
 ];
 
 /**
- * Removes the references to removed tools from a message or a tool, because APIs reject them. They also reject empty
- * content, so that gets the block `standIn`.
+ * Removes the references to removed tools from the messages or tools in a field, because APIs reject them. They also
+ * reject empty content, so that gets the block `standIn`.
  */
-export function withoutReferences(
-  holder: JsonObject,
+export function removeReferences(
+  request: RequestDocument,
+  name: string,
   isGone: (item: JsonObject) => boolean,
   standIn: JsonObject,
-): JsonObject {
-  const narrow: Narrow = (item) => (isGone(item) ? undefined : withoutReferences(item, isGone, standIn));
-  let edited = holder;
-  for (const field of HOLDERS) {
+): void {
+  const narrow: Narrow = (item) => (isGone(item) ? undefined : mend(item));
+  const mendField = (holder: JsonObject, field: string): JsonObject => {
     const given = holder[field];
     const kept = Array.isArray(given) ? narrowAll(given, narrow) : isMap(given) && narrow(given);
-    if (!kept || isSame(given, kept)) continue;
+    if (!kept || isSame(given, kept)) return holder;
     const { cache_control } = mapOf(listOf(given).at(-1));
-    edited = {
-      ...edited,
-      [field]: field === 'content' && isSame(kept, []) ? [{ ...standIn, cache_control }] : kept,
-    };
-  }
-  return edited;
+    const isEmpty = field === 'content' && isSame(kept, []);
+    return { ...holder, [field]: isEmpty ? [{ ...standIn, cache_control }] : kept };
+  };
+  const mend = (holder: JsonObject): JsonObject => HOLDERS.reduce(mendField, holder);
+  const items = listOf(request.get(name)).map((item) => (isMap(item) ? mend(item) : item));
+  if (items.length > 0) request.set(name, items);
 }
 
 /** The cache mark of a removed item moves to the last item before it that can have one: a deferred tool cannot. */

@@ -10,8 +10,8 @@ export type PartForms = {
   signatureOf(part: JsonObject): string;
 };
 
-/** `withheld` lists the answer's calls for which the agent has no result. */
-export type RestoredAnswer = { readonly parts: JsonObject[]; readonly withheld: WithheldCall[] };
+/** `owed` lists the answer's calls for which the agent has no result. */
+export type RestoredAnswer = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
 
 export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
 
@@ -36,11 +36,11 @@ export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredA
     // If the model was asked again, the earlier answer had no call for the agent. So a call starts the next answer,
     // even if the client dropped parts.
     if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
-      answers.push({ parts: [], withheld: [] });
+      answers.push({ parts: [], owed: [] });
       partsLeft = Number.POSITIVE_INFINITY;
     }
     answers.at(-1)?.parts.push(part);
-    if (call !== undefined) answers.at(-1)?.withheld.push(call);
+    if (call !== undefined) answers.at(-1)?.owed.push(call);
     partsLeft = call?.partsAfter ?? partsLeft - 1;
   }
   return answers.map((answer) => withCallsInOrder(answer, forms));
@@ -63,11 +63,11 @@ function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: Pa
 }
 
 /** Restores the order of the calls. Some clients move all text, including notices, before the calls. */
-function withCallsInOrder({ parts, withheld }: RestoredAnswer, { isCall }: PartForms): RestoredAnswer {
-  const restored = new Set(withheld.map(({ part }) => part));
+function withCallsInOrder({ parts, owed }: RestoredAnswer, { isCall }: PartForms): RestoredAnswer {
+  const restored = new Set(owed.map(({ part }) => part));
   const calls = parts.filter((part) => isCall(part) && !restored.has(part));
-  for (const { part, callsBefore } of withheld) calls.splice(callsBefore, 0, part);
-  return { parts: parts.map((part) => (isCall(part) && calls.shift()) || part), withheld };
+  for (const { part, callsBefore } of owed) calls.splice(callsBefore, 0, part);
+  return { parts: parts.map((part) => (isCall(part) && calls.shift()) || part), owed };
 }
 
 /** Inserts the missing results into the agent's next message, each at the position of its call. */

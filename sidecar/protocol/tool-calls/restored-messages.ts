@@ -1,11 +1,39 @@
-// Restores withheld calls in `messages` whose content is a list of blocks, as Anthropic and Bedrock have them.
+// Restores withheld calls in a list of messages, and adds their results.
 
-import { isMap, type JsonObject, mapsOf, textOf } from '../json/json.ts';
+import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../json/json.ts';
 import { hasNotice } from './notice.ts';
 import type { RequestDocument } from './request-document.ts';
 import { type PartForms, restoreAnswers, withResults } from './restored-answers.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
+/** Consecutive messages of one role, and those of their calls for which the agent has no result. */
+export type RestoredTurn = {
+  readonly messages: readonly JsonObject[];
+  readonly owed?: readonly WithheldCall[];
+};
+
+/** `addResults` gets the turn after one with withheld calls, which is empty at the end of the history. */
+export function restoreTurns(
+  request: RequestDocument,
+  field: string,
+  restore: (turn: readonly JsonObject[]) => RestoredTurn[],
+  addResults: (turn: readonly JsonObject[], owed: readonly WithheldCall[]) => JsonObject[],
+): void {
+  const given = request.get(field);
+  if (!Array.isArray(given) || !given.every(isMap)) return;
+  const turns: JsonObject[][] = [];
+  for (const [at, message] of given.entries()) {
+    if (at === 0 || message.role !== given[at - 1]?.role) turns.push([]);
+    turns.at(-1)?.push(message);
+  }
+  const restored = [...turns.flatMap(restore), { messages: [] }].flatMap(({ messages }, at, all) => {
+    const { owed = [] }: Partial<RestoredTurn> = all[at - 1] ?? {};
+    return owed.length > 0 ? addResults(messages, owed) : messages;
+  });
+  request.set(field, restored);
+}
+
+/** How an API writes messages whose content is a list of blocks, as Anthropic and Bedrock do. */
 export type MessageForms = PartForms & {
   isResult(block: JsonObject): boolean;
   /** A part as a request must have it. */
@@ -17,37 +45,31 @@ export function restoreMessages(
   withheld: WithheldCalls,
   forms: MessageForms,
 ): void {
-  const given = request.get('messages');
-  if (!Array.isArray(given) || !given.every(isMap)) return;
-  const messages: JsonObject[] = [];
-  let owed: readonly WithheldCall[] = [];
-  const addResults = (message: JsonObject = { role: 'user' }): void => {
-    if (owed.length > 0)
-      messages.push({ ...message, content: withResults(blocksOf(message), owed, forms.isResult) });
-    owed = [];
+  const restore = (message: JsonObject): RestoredTurn[] => {
+    if (message.role !== 'assistant') return [{ messages: [message] }];
+    const answers = restoreAnswers(blocksOf(message), withheld, forms);
+    if (answers === undefined) return [{ messages: [withOneThinking(message, forms)] }];
+    return answers.map(({ parts, owed }) => ({
+      messages: [{ ...message, content: parts.map(forms.toBlock) }],
+      owed,
+    }));
   };
-  for (const message of given) {
-    if (message.role === 'user' && owed.length > 0) addResults(message);
-    else
-      for (const [restored, calls] of restoreMessage(message, withheld, forms)) {
-        addResults();
-        messages.push(restored);
-        owed = calls;
-      }
-  }
-  addResults();
-  request.set('messages', messages);
+  const addResults = (turn: readonly JsonObject[], owed: readonly WithheldCall[]): JsonObject[] => {
+    const [user = {}, ...rest] = turn[0]?.role === 'user' ? turn : [{ role: 'user' }, ...turn];
+    return [{ ...user, content: withResults(blocksOf(user), owed, forms.isResult) }, ...rest];
+  };
+  restoreTurns(request, 'messages', (turn) => turn.flatMap(restore), addResults);
 }
 
-function restoreMessage(
-  message: JsonObject,
-  withheld: WithheldCalls,
-  forms: MessageForms,
-): [JsonObject, readonly WithheldCall[]][] {
-  if (message.role !== 'assistant') return [[message, []]];
-  const answers = restoreAnswers(blocksOf(message), withheld, forms);
-  if (answers === undefined) return [[withOneThinking(message, forms), []]];
-  return answers.map((answer) => [{ ...message, content: answer.parts.map(forms.toBlock) }, answer.withheld]);
+/** Adds an answer and its results. Models generate blank text blocks, but the APIs reject them as input. */
+export function addExchange(
+  request: RequestDocument,
+  blocks: readonly JsonObject[],
+  results: readonly JsonObject[],
+): void {
+  const content = blocks.filter(({ text }) => typeof text !== 'string' || text.trim() !== '');
+  const messages = listOf(request.get('messages'));
+  request.set('messages', [...messages, { role: 'assistant', content }, { role: 'user', content: results }]);
 }
 
 /**

@@ -126,7 +126,25 @@ export type Offer = {
 /** Returns whether an offered tool stays. If a forced tool may not stay, the request is denied. */
 export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 
-export interface ToolDialect {
+/** How withheld calls are stored, and written into requests. */
+export interface ToolHistory {
+  toResult(call: JsonObject, error: string): JsonObject;
+  /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
+  toStored(call: JsonObject, answer: ModelAnswer): JsonObject;
+  /** The signature of a thinking part; '' for any other part. */
+  signatureOf(part: JsonObject): string;
+  /**
+   * Turns notices back into calls and their results. If a call is no longer stored, keeps the request valid as far as
+   * the API permits.
+   */
+  restore(request: RequestDocument, withheld: WithheldCalls): void;
+  /** For APIs that can store the conversation: edits the request to continue from the provider's state. */
+  resume?(request: RequestDocument, continuation: Continuation): void;
+  /** Turns the request into the follow-up to this answer and these results. */
+  askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
+}
+
+export interface ToolDialect extends ToolHistory {
   /** Part of the keys of stored records. */
   readonly name: string;
   /** Matches every event that has a piece of a tool call, or reports a provider's call. See `toMarker`. */
@@ -146,22 +164,8 @@ export interface ToolDialect {
     callsBefore: number,
     thinkingLengths?: ModelAnswer['thinkingLengths'],
   ): AnswerRewriter;
-  toResult(call: JsonObject, error: string): JsonObject;
-  /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
-  toStored(call: JsonObject, answer: ModelAnswer): JsonObject;
-  /** The signature of a thinking part; '' for any other part. */
-  signatureOf(part: JsonObject): string;
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
-  /**
-   * Turns notices back into calls and their results. If a call is no longer stored, keeps the request valid as far as
-   * the API permits.
-   */
-  restore(request: RequestDocument, withheld: WithheldCalls): void;
-  /** For APIs that can store the conversation: edits the request to continue from the provider's state. */
-  resume?(request: RequestDocument, continuation: Continuation): void;
-  /** Turns the request into the follow-up to this answer and these results. */
-  askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
   /**
    * Removes the tools that `keeps` rejects. Returns true if the request requires a tool call, and no tool is left to
    * choose.

@@ -1,7 +1,7 @@
 // Habits of servers that speak the APIs of OpenAI.
 
 import { describe, expect, it } from 'vitest';
-import { toStored } from '../../../../sidecar/protocol/openai/chat/tools/history.ts';
+import { history } from '../../../../sidecar/protocol/openai/chat/tools/history.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
 import { ask, type Form, noDeletes, PLAIN, STREAMED, startScripted } from './forms.ts';
 
@@ -133,5 +133,9 @@ it('decides a call again that the last event of a response has with another id a
 
 it('keeps the arguments of a withheld call only where a signature may cover them', () => {
   const signed = { ...DELETE, extra_content: { google: { thought_signature: 'c2ln' } } };
-  expect([DELETE, signed].map((call) => JSON.stringify(toStored(call)).includes('§'))).toEqual([false, true]);
+  expect(
+    [DELETE, signed].map((call) =>
+      JSON.stringify(history.toStored(call, { id: '', parts: [], canContinue: false })).includes('§'),
+    ),
+  ).toEqual([false, true]);
 });

@@ -2,12 +2,13 @@
 
 import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { askAgain, restore, resume, signatureOf, toResult, toStored } from './history.ts';
+import { history } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { MessageReader } from './reader.ts';
 import { MessageRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'anthropic/messages',
   // The ends of "tool_use" and "partial_json". With one prefix, the search is faster than for the whole words.
   marker: toMarker(/l_(?:use|json)"/),
@@ -16,11 +17,5 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new MessageReader(providerCalls),
   createRewriter: (answerId) => new MessageRewriter(answerId),
   wantsJson: (request) => isMap(mapOf(request.get('output_config')).format ?? request.get('output_format')),
-  toResult,
-  toStored,
-  signatureOf,
-  restore,
-  resume,
-  askAgain,
   filterOffers,
 };

@@ -2,7 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { NO_TOOL, narrowTools, withoutReferences } from '../../../tool-calls/offered-tools.ts';
+import { NO_TOOL, narrowTools, removeReferences } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -26,16 +26,9 @@ function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): st
 function mendRest(request: RequestDocument, removed: ReadonlySet<string>): void {
   const isGone = ({ tool, ...block }: JsonObject): boolean =>
     isMap(tool) ? isGone(tool) : textOf(block.type).endsWith('_reference') && removed.has(idOf(block));
-  for (const field of request.includes('_reference"') ? ['tools', 'messages'] : []) {
-    const items = request.get(field);
-    if (Array.isArray(items))
-      request.set(
-        field,
-        items.map((item) =>
-          isMap(item) ? withoutReferences(item, isGone, { type: 'text', text: NO_TOOL }) : item,
-        ),
-      );
-  }
+  if (request.includes('_reference"'))
+    for (const field of ['tools', 'messages'])
+      removeReferences(request, field, isGone, { type: 'text', text: NO_TOOL });
   // The API rejects a list in which every tool is deferred, and no tool would be left to search it.
   const tools = mapsOf(request.get('tools'));
   if (tools.length > 0 && tools.every(({ defer_loading }) => defer_loading))

@@ -2,12 +2,13 @@
 
 import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { askAgain, restore, signatureOf, toResult, toStored } from './history.ts';
+import { history } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { ConverseReader } from './reader.ts';
 import { ConverseRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'bedrock/converse',
   marker: toMarker(/toolUse"/),
   // Its streams are never server-sent events.
@@ -16,10 +17,5 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new ConverseReader(providerCalls),
   createRewriter: (answerId) => new ConverseRewriter(answerId),
   wantsJson: (request) => isMap(mapOf(request.get('outputConfig')).textFormat),
-  toResult,
-  toStored,
-  signatureOf,
-  restore,
-  askAgain,
   filterOffers,
 };

@@ -2,7 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { NO_TOOL, withoutReferences } from '../../../tool-calls/offered-tools.ts';
+import { NO_TOOL, removeReferences } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -33,10 +33,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const isGone = ({ toolAddition, toolRemoval }: JsonObject): boolean =>
     removed.has(mapOf(mapOf(toolAddition ?? toolRemoval).tool).name);
   if (request.includes('"toolAddition"') || request.includes('"toolRemoval"'))
-    request.set(
-      'messages',
-      mapsOf(request.get('messages')).map((message) => withoutReferences(message, isGone, { text: NO_TOOL })),
-    );
+    removeReferences(request, 'messages', isGone, { text: NO_TOOL });
   // A cache point must follow something to cache.
   const tools = kept.filter(({ cachePoint }, at) => !cachePoint || isTool(kept[at - 1] ?? {}));
   if (tools.some(isTool)) {

@@ -2,13 +2,14 @@
 
 import { mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { askAgain, restore, toResult, toStored } from './history.ts';
+import { history } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { ContentReader } from './reader.ts';
 import { ContentRewriter } from './rewriter.ts';
 import { fieldOf, nameIn } from './spelling.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'gemini/generate',
   marker: toMarker(/functionCall"|executableCode"|webSearchQueries"|urlMetadata"/),
   // Gemini's SDKs treat an SSE comment as an error.
@@ -16,13 +17,8 @@ export const tools: ToolDialect = {
   namesEvents: false,
   createReader: (providerCalls) => new ContentReader(providerCalls),
   createRewriter: (answerId) => new ContentRewriter(answerId),
-  signatureOf: () => '',
   wantsJson: (request) =>
     fieldOf(mapOf(request.get(nameIn(request, 'generationConfig'))), 'responseMimeType') ===
     'application/json',
-  toResult,
-  toStored,
-  restore,
-  askAgain,
   filterOffers,
 };

@@ -2,9 +2,9 @@
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
-import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
-import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
+import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { callingOf, setCalling } from './offers.ts';
 import { fieldOf } from './spelling.ts';
 
@@ -17,49 +17,41 @@ const FORMS = {
 /** The placeholder that Google documents for a call without a signature. */
 const NO_SIGNATURE = 'skip_thought_signature_validator';
 
-export function toResult(call: JsonObject, error: string): JsonObject {
-  const { id, name } = mapOf(call.functionCall);
-  return { functionResponse: { id, name, response: { error } } };
+export const history: ToolHistory = {
+  signatureOf: FORMS.signatureOf,
+  toResult(call, error) {
+    const { id, name } = mapOf(call.functionCall);
+    return { functionResponse: { id, name, response: { error } } };
+  },
+  toStored: (call) =>
+    call.thoughtSignature ? call : { ...call, functionCall: { ...mapOf(call.functionCall), args: {} } },
+  restore: (request, withheld) =>
+    restoreTurns(request, 'contents', (turn) => restoreTurn(turn, withheld), addResults),
+  askAgain(request, { parts }, results) {
+    const given = request.get('contents');
+    // A single content needs no list and no role.
+    const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
+      mapOf(content).role ? content : { ...mapOf(content), role: 'user' },
+    );
+    request.set('contents', [...contents, { role: 'model', parts }, { role: 'user', parts: results }]);
+    // A forced tool would be chosen again.
+    const { mode, allowedFunctionNames } = callingOf(request);
+    if (mode === 'ANY') setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO' });
+  },
+};
+
+/** Some clients store each stream event as a separate content. */
+function restoreTurn(turn: readonly JsonObject[], withheld: WithheldCalls): RestoredTurn[] {
+  const answers = turn[0]?.role === 'model' ? restoreAnswers(partsOf(turn), withheld, FORMS) : undefined;
+  if (answers === undefined) return [{ messages: withSignature(turn, withheld) }];
+  return answers.map(({ parts, owed }) => ({ messages: [{ ...turn[0], parts }], owed }));
 }
 
-export function toStored(call: JsonObject): JsonObject {
-  return call.thoughtSignature ? call : { ...call, functionCall: { ...mapOf(call.functionCall), args: {} } };
-}
-
-export function restore(request: RequestDocument, withheld: WithheldCalls): void {
-  const given = request.get('contents');
-  if (!Array.isArray(given) || !given.every(isMap)) return;
-  const contents: JsonObject[] = [];
-  let owed: readonly WithheldCall[] = [];
-  const addResults = (turn: readonly JsonObject[]): void => {
-    const own = turn.filter((content) => owed.length > 0 && mapsOf(content.parts).some(isResult));
-    if (owed.length > 0)
-      contents.push({ role: 'user', ...own[0], parts: withResults(partsOf(own), owed, isResult) });
-    const taken = new Set(own);
-    for (const content of turn) if (!taken.has(content)) contents.push(content);
-    owed = [];
-  };
-  for (const turn of toTurns(given)) {
-    const answers = turn[0]?.role === 'model' ? restoreAnswers(partsOf(turn), withheld, FORMS) : undefined;
-    if (answers === undefined) addResults(withSignature(turn, withheld));
-    for (const answer of answers ?? []) {
-      addResults([]);
-      contents.push({ ...turn[0], parts: answer.parts });
-      owed = answer.withheld;
-    }
-  }
-  addResults([]);
-  request.set('contents', contents);
-}
-
-/** Groups consecutive contents with the same role. Some clients store each stream event as a separate content. */
-function toTurns(contents: readonly JsonObject[]): JsonObject[][] {
-  const turns: JsonObject[][] = [];
-  for (const [at, content] of contents.entries()) {
-    if (at === 0 || content.role !== contents[at - 1]?.role) turns.push([]);
-    turns.at(-1)?.push(content);
-  }
-  return turns;
+function addResults(turn: readonly JsonObject[], owed: readonly WithheldCall[]): JsonObject[] {
+  const hasResult = ({ parts }: JsonObject): boolean => mapsOf(parts).some(isResult);
+  const own = turn.filter(hasResult);
+  const rest = turn.filter((content) => !hasResult(content));
+  return [{ role: 'user', ...own[0], parts: withResults(partsOf(own), owed, isResult) }, ...rest];
 }
 
 function partsOf(turn: readonly JsonObject[]): JsonObject[] {
@@ -77,22 +69,6 @@ function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCal
   return [
     { ...turn[0], parts: parts.with(parts.indexOf(first), { ...first, thoughtSignature: NO_SIGNATURE }) },
   ];
-}
-
-export function askAgain(
-  request: RequestDocument,
-  { parts }: ModelAnswer,
-  results: readonly JsonObject[],
-): void {
-  const given = request.get('contents');
-  // A single content needs no list and no role.
-  const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
-    mapOf(content).role ? content : { ...mapOf(content), role: 'user' },
-  );
-  request.set('contents', [...contents, { role: 'model', parts }, { role: 'user', parts: results }]);
-  // A forced tool would be chosen again.
-  const { mode, allowedFunctionNames } = callingOf(request);
-  if (mode === 'ANY') setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO' });
 }
 
 function isSigned(part: JsonObject): boolean {

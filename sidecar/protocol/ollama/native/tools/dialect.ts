@@ -1,7 +1,7 @@
 // The `ToolDialect` of Ollama's own chat. Its requests have the form of chat completions, with arguments as objects.
 
 import { mapOf } from '../../../json/json.ts';
-import { askAgain, restore } from '../../../openai/chat/tools/history.ts';
+import { history } from '../../../openai/chat/tools/history.ts';
 import { SILENT_TOKENS } from '../../../openai/chat/tools/logprobs.ts';
 import { filterOffers } from '../../../openai/chat/tools/offers.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
@@ -9,6 +9,7 @@ import { NativeChatReader } from './reader.ts';
 import { NativeChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'ollama/chat',
   marker: toMarker(new RegExp(`tool_calls"|${SILENT_TOKENS.source}`)),
   // Clients parse each line, also an empty one. A space becomes part of the next.
@@ -24,9 +25,6 @@ export const tools: ToolDialect = {
     content,
   }),
   toStored: (call) => ({ ...call, function: { ...mapOf(call.function), arguments: {} } }),
-  signatureOf: () => '',
   wantsJson: (request) => Boolean(request.get('format')),
-  restore,
-  askAgain,
   filterOffers,
 };

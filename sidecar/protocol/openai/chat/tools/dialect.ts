@@ -2,13 +2,14 @@
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { askAgain, restore, toResult, toStored } from './history.ts';
+import { history } from './history.ts';
 import { SILENT_TOKENS } from './logprobs.ts';
 import { filterOffers, SEARCH_FIELD } from './offers.ts';
 import { ChatReader } from './reader.ts';
 import { ChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'openai/chat',
   marker: toMarker(new RegExp(`_calls?"(?!:null)|${SILENT_TOKENS.source}`)),
   offerMarker: SEARCH_FIELD,
@@ -17,11 +18,6 @@ export const tools: ToolDialect = {
   createReader: () => new ChatReader(),
   createRewriter: (answerId, callsBefore, lengths) =>
     new ChatRewriter(answerId, callsBefore, lengths?.reasoning_details),
-  signatureOf: () => '',
   wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),
-  toResult,
-  toStored,
-  restore,
-  askAgain,
   filterOffers,
 };

@@ -1,9 +1,9 @@
 // Restores withheld calls and their error results in the messages of a chat request.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
-import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
+import { type RestoredTurn, restoreTurns } from '../../../tool-calls/restored-messages.ts';
+import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { joinedItems } from './deltas.ts';
 import { LEGACY } from './reader.ts';
 
@@ -18,58 +18,68 @@ export function toCallFields(calls: readonly JsonObject[]): JsonObject {
   };
 }
 
-export function toResult(call: JsonObject, content: string): JsonObject {
-  if (call.type === LEGACY) return { role: 'function', name: mapOf(call.function).name, content };
-  return { role: 'tool', tool_call_id: call.id, content };
-}
-
-export function toStored(call: JsonObject): JsonObject {
-  // `extra_content` has Gemini's signature, which may cover the arguments.
-  if (call.extra_content !== undefined) return call;
-  if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
-  return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };
-}
-
-export function restore(request: RequestDocument, withheld: WithheldCalls): void {
-  const messages = request.get('messages');
-  if (!Array.isArray(messages) || !messages.every(isMap)) return;
-  const restored: JsonObject[] = [];
-  let [owed, results]: [WithheldCall[], number] = [[], 0];
-  for (const [message, calls] of messages.flatMap((each) => restoreMessage(each, withheld))) {
+export const history: ToolHistory = {
+  signatureOf: FORMS.signatureOf,
+  toResult(call, content) {
+    if (call.type === LEGACY) return { role: 'function', name: mapOf(call.function).name, content };
+    return { role: 'tool', tool_call_id: call.id, content };
+  },
+  toStored(call) {
+    // `extra_content` has Gemini's signature, which may cover the arguments.
+    if (call.extra_content !== undefined) return call;
+    if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
+    return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };
+  },
+  restore(request, withheld) {
+    const restore = (turn: readonly JsonObject[]): RestoredTurn[] =>
+      turn[0]?.role === 'assistant'
+        ? turn.flatMap((each) => restoreMessage(each, withheld))
+        : [{ messages: turn }];
     // Without ids, as at Ollama, only the order pairs results with calls.
-    for (
-      ;
-      owed[0] && (message.role !== 'tool' || owed[0].callsBefore <= results);
-      owed = owed.slice(1), results++
-    )
-      restored.push(owed[0].result);
-    restored.push(message);
-    [owed, results] = message.role === 'tool' ? [owed, results + 1] : [calls, 0];
-  }
-  request.set('messages', [...restored, ...owed.map(({ result }) => result)]);
-}
+    restoreTurns(request, 'messages', restore, (turn, owed) =>
+      withResults(turn, owed, ({ role }) => role === 'tool'),
+    );
+  },
+  askAgain(request, { parts }, results) {
+    const [message = {}, ...calls] = parts;
+    const answer = {
+      ...message,
+      annotations: undefined,
+      content: message.content || null,
+      ...toCallFields(calls),
+    };
+    request.set('messages', [...listOf(request.get('messages')), answer, ...results]);
+    // A forced tool would be chosen again.
+    const choice = mapOf(request.get('tool_choice'));
+    const allowed = isMap(choice.allowed_tools) && {
+      ...choice,
+      allowed_tools: { ...choice.allowed_tools, mode: 'auto' },
+    };
+    request.set('tool_choice', allowed || undefined);
+    request.set('function_call', undefined);
+  },
+};
 
-/** The answers in a message, each with its withheld calls. */
-function restoreMessage(message: JsonObject, withheld: WithheldCalls): [JsonObject, WithheldCall[]][] {
-  const { role, content, tool_calls, function_call } = message;
-  if (role !== 'assistant') return [[message, []]];
+/** The answers in a message of the model. */
+function restoreMessage(message: JsonObject, withheld: WithheldCalls): RestoredTurn[] {
+  const { content, tool_calls, function_call } = message;
   const given = [
     ...(typeof content === 'string' ? [{ text: content }] : mapsOf(content)),
     ...mapsOf(tool_calls),
     ...(isMap(function_call) ? [{ type: LEGACY, function: function_call }] : []),
   ];
   const answers = restoreAnswers(given, withheld, FORMS);
-  if (answers === undefined) return [[message, []]];
+  if (answers === undefined) return [{ messages: [message] }];
   const rest = { ...message };
-  return answers.map(({ parts, withheld: calls }, at) => {
+  return answers.map(({ parts, owed }, at) => {
     const own = parts.filter((part) => !FORMS.isCall(part));
     const text = own.map(({ text }) => textOf(text)).join('') || null;
     const answer = {
-      ...(at < answers.length - 1 ? takeShare(rest, calls.at(-1)?.thinkingLengths) : rest),
+      ...(at < answers.length - 1 ? takeShare(rest, owed.at(-1)?.thinkingLengths) : rest),
       content: Array.isArray(content) && own.length > 0 ? own : text,
       ...toCallFields(parts.filter(FORMS.isCall)),
     };
-    return [answer, calls];
+    return { messages: [answer], owed };
   });
 }
 
@@ -84,27 +94,4 @@ function takeShare(rest: Record<string, unknown>, lengths: WithheldCall['thinkin
     );
   }
   return share;
-}
-
-export function askAgain(
-  request: RequestDocument,
-  { parts }: ModelAnswer,
-  results: readonly JsonObject[],
-): void {
-  const [message = {}, ...calls] = parts;
-  const answer = {
-    ...message,
-    annotations: undefined,
-    content: message.content || null,
-    ...toCallFields(calls),
-  };
-  request.set('messages', [...listOf(request.get('messages')), answer, ...results]);
-  // A forced tool would be chosen again.
-  const choice = mapOf(request.get('tool_choice'));
-  const allowed = isMap(choice.allowed_tools) && {
-    ...choice,
-    allowed_tools: { ...choice.allowed_tools, mode: 'auto' },
-  };
-  request.set('tool_choice', allowed || undefined);
-  request.set('function_call', undefined);
 }

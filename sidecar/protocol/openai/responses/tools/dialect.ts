@@ -2,13 +2,13 @@
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { toResult, toStored } from './call-items.ts';
-import { askAgain, restore, resume, signatureOf } from './history.ts';
+import { history } from './history.ts';
 import { filterOffers } from './offers.ts';
 import { ResponseReader } from './reader.ts';
 import { ResponseRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
+  ...history,
   name: 'openai/responses',
   marker: toMarker(/_call["_]/),
   offerMarker: 'container_',
@@ -18,11 +18,5 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new ResponseReader(providerCalls),
   createRewriter: (answerId) => new ResponseRewriter(answerId),
   wantsJson: (request) => textOf(mapOf(mapOf(request.get('text')).format).type).startsWith('json'),
-  toResult,
-  toStored,
-  signatureOf,
-  restore,
-  resume,
-  askAgain,
   filterOffers,
 };

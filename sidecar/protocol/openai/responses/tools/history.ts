@@ -4,39 +4,64 @@ import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { type Piece, toAnswers } from '../../../tool-calls/restored-answers.ts';
-import type { Continuation, ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
-import { isCall } from './call-items.ts';
+import type { ToolHistory, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
+import { isCall, toResult, toStored } from './call-items.ts';
 
 /** The prefix of a notice's item id; the notice's id follows. Some clients send back only this id. */
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
 
+export const history: ToolHistory = {
+  signatureOf,
+  toResult,
+  toStored,
+  restore(request, withheld) {
+    const given = request.get('input');
+    if (!Array.isArray(given) || !given.every(isMap)) return;
+    const input: JsonObject[] = [];
+    const pieces: Piece[] = [];
+    for (const item of given) {
+      if (isOfAgent(item)) {
+        addAnswers(input, pieces.splice(0));
+        input.push(item);
+      } else pieces.push(...restoreItem(item, withheld));
+    }
+    addAnswers(input, pieces);
+    request.set('input', input);
+  },
+  resume(request, { answerId, results }) {
+    if (request.get('previous_response_id')) request.set('previous_response_id', answerId);
+    if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
+  },
+  askAgain(request, { parts }, results) {
+    // A forced tool would be chosen again.
+    const choice = mapOf(request.get('tool_choice'));
+    if (request.get('tool_choice') !== 'auto')
+      request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
+    // Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it.
+    const isLost =
+      request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
+    const output = isLost
+      ? parts.filter((item) => !isReasoning(item)).map((item) => ({ ...item, id: undefined }))
+      : parts;
+    request.set(
+      'input',
+      request.get('conversation') ? results : [...inputOf(request), ...output, ...results],
+    );
+  },
+};
+
 /** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
-export function signatureOf(item: JsonObject): string {
+function signatureOf(item: JsonObject): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
 
-export function restore(request: RequestDocument, withheld: WithheldCalls): void {
-  const given = request.get('input');
-  if (!Array.isArray(given) || !given.every(isMap)) return;
-  const input: JsonObject[] = [];
-  const pieces: Piece[] = [];
-  for (const item of given) {
-    if (isOfAgent(item)) {
-      addAnswers(input, pieces.splice(0));
-      input.push(item);
-    } else pieces.push(...restoreItem(item, withheld));
-  }
-  addAnswers(input, pieces);
-  request.set('input', input);
-}
-
 function addAnswers(input: JsonObject[], pieces: readonly Piece[]): void {
-  for (const { parts, withheld } of toAnswers(pieces, { isCall, signatureOf })) {
-    const restored = new Set(withheld.map(({ part }) => part));
+  for (const { parts, owed } of toAnswers(pieces, { isCall, signatureOf })) {
+    const restored = new Set(owed.map(({ part }) => part));
     for (const part of parts)
       if (isNotice(part)) addForgotten(input, part);
       else input.push(restored.has(part) ? fitCall(part, input) : part);
-    input.push(...withheld.map(({ result }) => result));
+    input.push(...owed.map(({ result }) => result));
   }
 }
 
@@ -75,29 +100,6 @@ function addForgotten(input: JsonObject[], notice: JsonObject): void {
   while (isReasoning(input.at(-1) ?? {})) input.pop();
   const content = assistantTextOf(notice);
   if (content !== '') input.push({ role: 'assistant', content });
-}
-
-export function resume(request: RequestDocument, { answerId, results }: Continuation): void {
-  if (request.get('previous_response_id')) request.set('previous_response_id', answerId);
-  if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
-}
-
-export function askAgain(
-  request: RequestDocument,
-  { parts }: ModelAnswer,
-  results: readonly JsonObject[],
-): void {
-  // A forced tool would be chosen again.
-  const choice = mapOf(request.get('tool_choice'));
-  if (request.get('tool_choice') !== 'auto')
-    request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
-  // Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it.
-  const isLost =
-    request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
-  const output = isLost
-    ? parts.filter((item) => !isReasoning(item)).map((item) => ({ ...item, id: undefined }))
-    : parts;
-  request.set('input', request.get('conversation') ? results : [...inputOf(request), ...output, ...results]);
 }
 
 function inputOf(request: RequestDocument): readonly unknown[] {
