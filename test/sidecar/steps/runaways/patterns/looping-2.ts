@@ -30,7 +30,7 @@ export const LOOPING_2: Record<string, (n: number) => PatternTurn> = {
         lines(40, (i) => `export * from './${noun(i)}';`),
       ),
     ),
-  'write call always arrives without its content': (n) =>
+  'write call always arrives without its content': () =>
     say(
       'I will include the content this time.',
       call(
