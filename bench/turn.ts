@@ -100,7 +100,7 @@ function byApi(read: (start: Start, api: TurnApi, name: string) => number) {
   );
 }
 
-const skipped = process.env.SKIP?.match(/\S+/g) ?? [];
+const skipped: readonly string[] = process.env.SKIP?.match(/\S+/g) ?? [];
 const skippable = ['undici', 'litellm', 'flyball', ...TURN_APIS.map(({ name }) => name)];
 if (skipped.some((name) => !skippable.includes(name))) {
   console.error(`SKIP="${process.env.SKIP}" may name only: ${skippable.join(' ')}`);
