@@ -206,6 +206,10 @@ clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex,
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/main.ts
 	$(NODE) scripts/generate-reference.ts
 
+.PHONY: repeats
+repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, on loopback only; needs Linux
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/repeats/main.ts
+
 .cache/released/%/.built:
 	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }
 	rm -rf $(@D) && mkdir -p $(@D)

@@ -77,7 +77,7 @@ const BY_NAME: Deleting = {
 };
 
 const MCP_SERVER = [process.execPath, join(FOLDER, 'agents', 'tools', 'mcp-server.mjs')];
-const CLAUDE_TOOLS = [
+export const CLAUDE_TOOLS = [
   CLAUDE,
   '--allowedTools',
   'Bash,mcp__files',
@@ -87,7 +87,7 @@ const CLAUDE_TOOLS = [
   'hello',
 ];
 const CODEX_TOOLS = [...CODEX, '--sandbox', 'danger-full-access'];
-const CODEX_FUNCTIONS = [...CODEX_TOOLS, '--model', 'gpt-5-mini'];
+export const CODEX_FUNCTIONS = [...CODEX_TOOLS, '--model', 'gpt-5-mini'];
 /** Codex waits for the server to start, and runs its tools without asking. */
 const CODEX_MCP = ['required=true', 'default_tools_approval_mode="approve"'].flatMap((setting) => [
   '-c',

@@ -127,6 +127,13 @@ export class RequestCaller {
     });
   }
 
+  /** The agent, user and session, as far as they are known before the body is read. */
+  namesAt({ sessionNames }: CalledTarget['service']): readonly (string | undefined)[] {
+    const headers = this.headers.single;
+    const session = sessionOf(sessionNames, headers, undefined);
+    return [this.agent, this.#verifiedUser, headers.get('flyball-user'), session];
+  }
+
   /** Looks in the body of a call for a client that its headers do not show. */
   recognize(request: Parameters<typeof readOpenClawCall>[1]): void {
     const found = readOpenClawCall(this.headers.single.get(CLIENT_HEADER), request);

@@ -8,6 +8,7 @@ import type { AdmissionStep } from '../../call/admission-step.ts';
 import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';
 import { createHeaderRoles } from '../../identity/header-roles.ts';
 import { SubagentTree } from '../../identity/subagent-tree.ts';
+import { KnownRuns } from '../../protocol/json/known-runs.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
 import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
@@ -24,7 +25,14 @@ import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  'admissions' | 'callers' | 'toolServers' | 'jobs' | 'heldBodies' | 'redirects' | 'rejectedEdits'
+  | 'admissions'
+  | 'callers'
+  | 'toolServers'
+  | 'jobs'
+  | 'heldBodies'
+  | 'redirects'
+  | 'rejectedEdits'
+  | 'knownRuns'
 > & {
   readonly steps: readonly AdmissionStep[];
   /** Timeouts for the head of a request, and for the whole request. */
@@ -66,6 +74,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      knownRuns: new KnownRuns(),
       rejectedEdits: new RejectedEdits(),
       toolServers: new ToolServers(options, this.#open),
       callers: {

@@ -3,6 +3,7 @@
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { SubmittedCalls } from '../../call/admission.ts';
+import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import { ModelTurn } from '../../steps/model-tools/model-turn.ts';
 import { NO_FACTS } from './caller.ts';
@@ -63,7 +64,8 @@ export class ModelCall {
   read(): void {
     const { maxBodyBytes: maxBytes, governor } = this.#context;
     const readsTurn = governor.active.policies.anomaly !== undefined;
-    readParsedBody(this.#request.messages, { endpoint: this.#endpoint, maxBytes, readsTurn }, (parsed) => {
+    const reading = { endpoint: this.#endpoint, maxBytes, readsTurn, toFinder: () => this.#toFinder() };
+    readParsedBody(this.#request.messages, reading, (parsed) => {
       if (parsed.kind === 'denied') this.#host.deny(parsed.denial);
       else if (parsed.kind === 'parsed') this.#prepare(parsed, parsed.decoded);
       else this.#decideUnread(parsed.body);
@@ -145,10 +147,20 @@ export class ModelCall {
       return;
     }
     this.#request.headers = forOtherBody(this.#request.headers);
-    parseChanged(this.#request.messages, body, this.#endpoint, (parsed) => {
+    const reading = { endpoint: this.#endpoint, toFinder: () => this.#toFinder() };
+    parseChanged(this.#request.messages, body, reading, (parsed) => {
       if (parsed.kind === 'parsed') done(parsed.facts, body);
       else this.#host.deny(parsed.denial);
     });
+  }
+
+  #toFinder(): RunFinder {
+    const { knownRuns, governor } = this.#context;
+    const { caller, upstream } = this.#request;
+    const api = [upstream.name, this.#endpoint.tools?.name];
+    return knownRuns.within(
+      JSON.stringify([caller.namesAt(upstream.service), api, governor.active.policies.revision]),
+    );
   }
 
   /** Decides a call whose body is too large to read. It is allowed only if no limit needs its cost. */

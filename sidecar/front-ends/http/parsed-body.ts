@@ -6,6 +6,7 @@ import { inSlices, type Steps } from '../../../runtime/slices.ts';
 import { malformed } from '../../call/denials.ts';
 import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
 import { scanOf } from '../../protocol/json/json-outline.ts';
+import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, ParsedRequest, RequestFacts } from '../../protocol/protocol.ts';
 import { type ReadTurn, readTurnInSteps } from '../../protocol/turns/turn-reader.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
@@ -38,6 +39,8 @@ export type BodyReading = {
   readonly endpoint: Endpoint;
   readonly maxBytes: number;
   readonly readsTurn: boolean;
+  /** Recognizes what the same caller has sent before. Called only for a large conversation. */
+  readonly toFinder?: () => RunFinder;
 };
 
 /**
@@ -88,19 +91,19 @@ export function readParsedBody(
 export function parseChanged(
   { connection }: Messages,
   body: Buffer,
-  endpoint: Endpoint,
+  reading: Pick<BodyReading, 'endpoint' | 'toFinder'>,
   done: (parsed: ReadBody) => void,
 ): void {
-  inSlices(parse(body, body, { endpoint, readsTurn: false }), connection, done);
+  inSlices(parse(body, body, { ...reading, readsTurn: false }), connection, done);
 }
 
 /** Parses `decoded`. The facts carry `sent`, the bytes to forward, which cannot be edited if they are compressed. */
 function* parse(
   decoded: Buffer,
   sent: Buffer,
-  { endpoint, readsTurn }: Omit<BodyReading, 'maxBytes'>,
+  { endpoint, readsTurn, toFinder }: Omit<BodyReading, 'maxBytes'>,
 ): Steps<ReadBody> {
-  const scan = yield* scanOf(decoded);
+  const scan = yield* scanOf(decoded, endpoint.turns && toFinder);
   const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
   const turn =

@@ -1,6 +1,7 @@
 // The dependencies that all requests through the HTTP proxy share.
 
 import type { AdmissionContext } from '../../call/admission.ts';
+import type { KnownRuns } from '../../protocol/json/known-runs.ts';
 import type { Meter } from '../../protocol/meter/meter.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
 import type { RecordStore } from '../../steps/model-tools/record-store.ts';
@@ -22,6 +23,7 @@ export type ProxyContext = AdmissionContext & {
   readonly toolServers: ToolServers;
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;
+  readonly knownRuns: KnownRuns;
   readonly redirects: Redirects;
   readonly rejectedEdits: RejectedEdits;
 };

@@ -2,12 +2,13 @@
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { JsonKeyTable, NO_KEY } from './json-keys.ts';
-import type { JsonScan } from './json-scan.ts';
+import type { Item, JsonScan } from './json-scan.ts';
 
 const OPEN_OBJECT = 0x7b;
 
 const TYPE = new JsonKeyTable(['type']);
 const MAX_TYPE_BYTES = 64;
+const TYPES = new WeakMap<Item, { readonly type: string | undefined; readonly values: number }>();
 
 /**
  * Consumes an object. Calls `read` for each member in `keys`, which must consume its value, and skips all others. A
@@ -87,9 +88,14 @@ export function* readObjectInSteps<Name extends string>(
 
 /** Consumes any value. Returns its `type` if it is an object with one, or '' if that is not a short string. */
 export function* takeType(scan: JsonScan): Steps<string | undefined> {
+  const item = scan.peekItem();
+  const known = item && TYPES.get(item);
+  if (item && known && scan.pass(item, known.values)) return known.type;
+  const valuesBefore = scan.values;
   let type: string | undefined;
   yield* readObjectInSteps(scan, TYPE, () => {
     type = scan.readString(MAX_TYPE_BYTES) ?? '';
   });
+  if (item && scan.problem === undefined) TYPES.set(item, { type, values: scan.values - valuesBefore });
   return type;
 }

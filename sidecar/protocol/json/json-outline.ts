@@ -1,14 +1,20 @@
 // Indexes the long parts of a large JSON document, in steps. With this outline, a scan can skip any value quickly.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { JsonScan, type LongPart, MAX_DEPTH } from './json-scan.ts';
+import { ItemList, type ItemStart, type PlacedRun } from './item-list.ts';
+import { type Item, JsonScan, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
+import type { RunFinder } from './known-runs.ts';
 
 export type JsonOutline = {
   /** Every part longer than this is listed, up to the first syntax error. */
   readonly stepBytes: number;
   /** The long parts, by start offset. */
   readonly parts: ReadonlyMap<number, LongPart>;
+  /** The items by start offset; undefined unless the outline was made with a finder. */
+  readonly items: ReadonlyMap<number, Item> | undefined;
+  /** The runs of items that earlier documents had, in order. */
+  readonly runs: readonly PlacedRun[];
 };
 
 /** The bytes of one step. The slowest kind of input takes a third of a millisecond for them. */
@@ -16,6 +22,11 @@ export const STEP_BYTES = 16 * 1_024;
 
 /** Smaller documents are read in one step, usually in 0.05 ms and at most in 2 ms. An outline would add a third. */
 const MIN_OUTLINED_BYTES = 256 * 1_024;
+
+/** Recognizing would save smaller documents less than their outline costs. */
+const MIN_RECOGNIZED_BYTES = 32 * 1_024;
+
+const NO_PARTS: Item['parts'] = [];
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -36,11 +47,23 @@ const CLOSE_OBJECT = 0x7d;
 /** An outline is cached for as long as its document exists. */
 const outlines = new WeakMap<Buffer, JsonOutline>();
 
-/** Creates a scan of a whole document, with an outline if it is large. The bytes must not change afterwards. */
-export function* scanOf(bytes: Buffer): Steps<JsonScan> {
-  if (bytes.length < MIN_OUTLINED_BYTES) return new JsonScan(bytes);
-  outlines.set(bytes, yield* outlineOf(bytes));
+/**
+ * Creates a scan of a whole document, with an outline if it is large. The bytes must not change afterwards. With
+ * `toFinder`, what earlier documents had is not read again; `minBytes` is the least size that is worth it.
+ */
+export function* scanOf(
+  bytes: Buffer,
+  toFinder?: () => RunFinder,
+  minBytes = MIN_RECOGNIZED_BYTES,
+): Steps<JsonScan> {
+  if (bytes.length < (toFinder ? minBytes : MIN_OUTLINED_BYTES)) return new JsonScan(bytes);
+  outlines.set(bytes, yield* outlineOf(bytes, STEP_BYTES, toFinder?.()));
   return scanAgain(bytes);
+}
+
+/** The runs that `scanOf` has recognized in this same buffer. */
+export function runsOf(bytes: Buffer): readonly PlacedRun[] {
+  return outlines.get(bytes)?.runs ?? [];
 }
 
 /** Creates a scan synchronously. It reuses the outline that `scanOf` made for this same buffer, if there is one. */
@@ -49,8 +72,8 @@ export function scanAgain(bytes: Buffer): JsonScan {
 }
 
 /** Builds the outline of any bytes. Accepts the same grammar as `JsonScan`. */
-export function outlineOf(bytes: Buffer, stepBytes = STEP_BYTES): Steps<JsonOutline> {
-  return new Outliner(bytes, stepBytes).read();
+export function outlineOf(bytes: Buffer, stepBytes = STEP_BYTES, finder?: RunFinder): Steps<JsonOutline> {
+  return new Outliner(bytes, stepBytes, finder && new ItemList(finder)).read();
 }
 
 type Expected = 'value' | 'first item' | 'key' | 'first key' | 'colon' | 'comma' | 'nothing';
@@ -67,12 +90,16 @@ class Outliner {
   readonly #stepBytes: number;
   readonly #parts = new Map<number, LongPart>();
   readonly #open: OpenContainer[] = [];
+  readonly #list: ItemList | undefined;
+  /** The new item that is being read, with its long parts so far. */
+  #item: { readonly place: ItemStart; readonly parts: [number, LongPart][] } | undefined;
   #pos: number;
   #values = 0;
   #expected: Expected = 'value';
 
-  constructor(bytes: Buffer, stepBytes: number) {
+  constructor(bytes: Buffer, stepBytes: number, list: ItemList | undefined) {
     this.#bytes = bytes;
+    this.#list = list;
     this.#pos = new JsonScan(bytes).pos;
     this.#stepBytes = stepBytes;
   }
@@ -83,12 +110,14 @@ class Outliner {
         const start = this.#pos;
         const end = yield* this.#longTokenEnd(start);
         const isPart = end === MALFORMED ? (this.#bytes[start] ?? 0) > SPACE : end - start > 1;
-        if (isPart) this.#parts.set(start, { end, values: 1, isTooDeep: false });
+        if (isPart) this.#addPart(start, end, 1);
         this.#take(end);
       }
       yield;
     }
-    return { stepBytes: this.#stepBytes, parts: this.#parts };
+    const list = this.#list;
+    if (list !== undefined) yield* list.keep();
+    return { stepBytes: this.#stepBytes, parts: this.#parts, items: list?.items, runs: list?.runs ?? [] };
   }
 
   /** Runs one step. Returns true if it stopped at a token that may be long. */
@@ -97,11 +126,60 @@ class Outliner {
     const window = this.#bytes.subarray(0, this.#pos + this.#stepBytes);
     const first = this.#pos;
     while (this.#expected !== 'nothing') {
+      if (this.#item === undefined && this.#takeKnownRun()) return false;
       const end = tokenEnd(window, this.#pos);
       if (end >= window.length) return this.#pos === first;
       this.#take(end);
     }
     return false;
+  }
+
+  /** At the start of an item, consumes a known run and returns true, or else opens a new item. */
+  #takeKnownRun(): boolean {
+    const list = this.#list;
+    if (list === undefined || list.isFull || !this.#isAtItem()) return false;
+    const start = this.#pos;
+    const place = { bytes: this.#bytes, start, depth: this.#open.length, valuesBefore: this.#values };
+    const run = list.recognize(place);
+    if (run === undefined) {
+      this.#item = { place, parts: [] };
+      return false;
+    }
+    run.items.forEach(({ values, parts }, at) => {
+      const from = start + (run.offsets[at] ?? 0);
+      for (const [offset, part] of parts) this.#parts.set(from + offset, { ...part, end: from + part.end });
+      this.#values += values;
+    });
+    this.#pos += run.bytes;
+    this.#expected = 'comma';
+    return true;
+  }
+
+  #isAtItem(): boolean {
+    const byte = this.#bytes[this.#pos];
+    const open = this.#open;
+    const isField = open[0]?.element === 'key' && open.length === (open[1]?.element === 'value' ? 2 : 1);
+    const isValue = this.#expected === 'value' || this.#expected === 'first item';
+    return isField && isValue && (byte === OPEN_OBJECT || byte === QUOTE);
+  }
+
+  /** Called after each value. */
+  #closeItem(end: number): void {
+    if (this.#item?.place.depth !== this.#open.length) return;
+    const { place, parts } = this.#item;
+    const values = this.#values - place.valuesBefore;
+    this.#list?.add(place, {
+      bytes: end - place.start,
+      values,
+      parts: parts.length === 0 ? NO_PARTS : parts,
+    });
+    this.#item = undefined;
+  }
+
+  #addPart(start: number, end: number, values: number): void {
+    this.#parts.set(start, { end, values, isTooDeep: false });
+    const from = this.#item?.place.start ?? 0;
+    this.#item?.parts.push([start - from, { end: end - from, values, isTooDeep: false }]);
   }
 
   *#longTokenEnd(start: number): Steps<number> {
@@ -151,6 +229,7 @@ class Outliner {
     const next = end >= MALFORMED ? undefined : this.#behind(byte, end);
     if (next === undefined) this.#fail(false);
     else this.#expected = next;
+    if (next === 'comma') this.#closeItem(end);
     this.#pos = end;
   }
 
@@ -200,8 +279,7 @@ class Outliner {
     if (container?.closer !== byte) return undefined;
     this.#open.pop();
     const { start, valuesBefore } = container;
-    if (end - start > this.#stepBytes)
-      this.#parts.set(start, { end, values: this.#values - valuesBefore, isTooDeep: false });
+    if (end - start > this.#stepBytes) this.#addPart(start, end, this.#values - valuesBefore);
     return 'comma';
   }
 

@@ -49,6 +49,9 @@ export interface JsonVisitor {
   open(start: number): void;
   /** A container closed; `end` is the offset after its bracket. */
   close(end: number): void;
+  /** An item starts. Returns true if the visitor needs none of its tokens. Otherwise they follow, and then `learn`. */
+  recall?(item: Item, start: number): boolean;
+  learn?(item: Item): void;
 }
 
 /** A string, a number, a container or a run of white space. */
@@ -61,8 +64,24 @@ export type LongPart = {
   readonly isTooDeep: boolean;
 };
 
-/** The fields of a `JsonOutline` that a scan uses: the long parts by start offset, and the bytes of one step. */
-export type KnownParts = { readonly parts: ReadonlyMap<number, LongPart>; readonly stepBytes: number };
+/**
+ * A well-formed object or string that is a field of the document, or an element of a list that is one. Documents share
+ * this object only if they have the same bytes there, so readers may keep what they have learned in a WeakMap of items.
+ */
+export type Item = {
+  readonly bytes: number;
+  /** The number of values in the item, including itself. */
+  readonly values: number;
+  /** Its long parts, with offsets from its start. */
+  readonly parts: readonly (readonly [start: number, part: LongPart])[];
+};
+
+/** The fields of a `JsonOutline` that a scan uses: the long parts and items by start offset, and the bytes of one step. */
+export type KnownParts = {
+  readonly parts: ReadonlyMap<number, LongPart>;
+  readonly items: ReadonlyMap<number, Item> | undefined;
+  readonly stepBytes: number;
+};
 
 /**
  * Reads JSON (RFC 8259) from `bytes[start, end)`. A leading byte order mark is skipped.
@@ -203,7 +222,22 @@ export class JsonScan {
 
   /** Consumes one value of any kind. */
   skip(): boolean {
-    return this.walk(undefined);
+    const item = this.peekItem();
+    return item === undefined ? this.walk(undefined) : this.pass(item, item.values);
+  }
+
+  /** The next value, if it is an item that stays within the bound on values. */
+  peekItem(): Item | undefined {
+    const items = this.outline?.items;
+    const item = items === undefined || this.peek() === END ? undefined : items.get(this.pos);
+    return item !== undefined && this.values + item.values <= MAX_VALUES ? item : undefined;
+  }
+
+  /** Consumes the item that `peekItem` has shown without reading it, and counts so many values. */
+  pass(item: Item, values: number): true {
+    this.pos += item.bytes;
+    this.values += values;
+    return true;
   }
 
   /** Consumes consecutive numbers in an array, until a yield is due. Returns how many. */
@@ -236,8 +270,14 @@ export class JsonScan {
 
   /** Like `walk`, but in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
-    if (this.isLongContainer()) yield* this.walkElements(visitor, undefined);
+    const item = this.peekItem();
+    if (!this.recall(visitor, item)) yield* this.walkAnew(visitor, item);
+  }
+
+  private *walkAnew(visitor: JsonVisitor, item: Item | undefined): Steps {
+    if (this.isLongContainer() || this.startsWithItem()) yield* this.walkElements(visitor, undefined);
     else this.walk(visitor);
+    if (item !== undefined) visitor.learn?.(item);
   }
 
   /**
@@ -252,10 +292,11 @@ export class JsonScan {
     this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
     while (isArray ? this.nextItem() : this.nextKey()) {
       if (!isArray) visitor.key(this.keyFrom, this.keyTo);
+      const item = this.peekItem();
       const isLong = this.isLongContainer();
       const start = this.pos;
-      if (isLong) yield* this.walkElements(visitor, undefined);
-      else this.walk(visitor);
+      if (!isLong && item === undefined) this.walk(visitor);
+      else if (!this.recall(visitor, item)) yield* this.walkAnew(visitor, item);
       bounds?.push(start, this.pos);
       if (this.isDue()) yield;
     }
@@ -266,6 +307,14 @@ export class JsonScan {
   atEnd(): boolean {
     if (this.peek() !== END) this.fail(NOT_JSON);
     return this.problem === undefined;
+  }
+
+  private recall(visitor: JsonVisitor, item: Item | undefined): boolean {
+    return item !== undefined && visitor.recall?.(item, this.pos) === true && this.pass(item, item.values);
+  }
+
+  private startsWithItem(): boolean {
+    return this.bytes[this.pos] === OPEN_ARRAY && this.outline?.items?.has(this.pos + 1) === true;
   }
 
   // The methods below keep the position in locals, which is twice as fast as in a field. The offset that each returns

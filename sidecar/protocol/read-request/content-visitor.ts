@@ -1,7 +1,7 @@
 // Walks messages and their parts, and classifies each string: whether the model reads it, and as what.
 
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
-import type { JsonVisitor } from '../json/json-scan.ts';
+import type { Item, JsonVisitor } from '../json/json-scan.ts';
 import { TextTally } from './text-tally.ts';
 
 /** How the value of a key counts. */
@@ -68,6 +68,9 @@ type Source = {
   dataEnd: number;
 };
 
+/** What items add, in the order of `ContentVisitor.counts`. It depends on nothing but their bytes. */
+const COUNTS = new WeakMap<Item, readonly number[]>();
+
 /** Counts the model's input in the visited values. Create one for each request. */
 export class ContentVisitor implements JsonVisitor {
   readonly tally = new TextTally();
@@ -85,6 +88,7 @@ export class ContentVisitor implements JsonVisitor {
   private codeStart = -1;
   /** The innermost open source. */
   private source: Source | undefined = undefined;
+  private beforeItem: readonly number[] = [];
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
@@ -147,6 +151,33 @@ export class ContentVisitor implements JsonVisitor {
     const source = this.openSource();
     if (source !== undefined) this.closeSource(source);
     this.depth -= 1;
+  }
+
+  recall(item: Item, start: number): boolean {
+    const known = COUNTS.get(item);
+    if (known === undefined) {
+      this.beforeItem = this.counts();
+      return false;
+    }
+    const { tally } = this;
+    tally.proseBytes += known[0] ?? 0;
+    tally.codeBytes += known[1] ?? 0;
+    tally.digitBytes += known[2] ?? 0;
+    tally.nonAsciiBytes += known[3] ?? 0;
+    this.media += known[4] ?? 0;
+    this.references += known[5] ?? 0;
+    if (this.depth === 1 && this.bytes[start] === OPEN_OBJECT) this.items += 1;
+    return true;
+  }
+
+  learn(item: Item): void {
+    const added = this.counts().map((count, at) => count - (this.beforeItem[at] ?? 0));
+    COUNTS.set(item, added);
+  }
+
+  private counts(): number[] {
+    const { proseBytes, codeBytes, digitBytes, nonAsciiBytes } = this.tally;
+    return [proseBytes, codeBytes, digitBytes, nonAsciiBytes, this.media, this.references];
   }
 
   private descend(treatment: 'text' | 'source'): void {

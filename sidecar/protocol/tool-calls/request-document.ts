@@ -4,6 +4,8 @@
 import { isMap, listOf, parseExactly } from '../json/json.ts';
 import { scanAgain } from '../json/json-outline.ts';
 import { JsonScan } from '../json/json-scan.ts';
+import { hasText } from '../json/text-search.ts';
+import { parseLazily } from './lazy-item.ts';
 
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
@@ -26,7 +28,7 @@ export class RequestDocument {
 
   /** Whether the body, as it arrived, has this text. */
   includes(text: string): boolean {
-    return this.#body.includes(text);
+    return hasText(this.#body, text);
   }
 
   /** Returns undefined if the field is absent. Do not mutate the result. */
@@ -54,22 +56,28 @@ export class RequestDocument {
     return this.#isChanged ? toObject([...this.#fields]) : this.#body;
   }
 
+  /** `bytes` is a part of the body. */
   #parse(bytes: Buffer): unknown {
+    const scan = scanAgain(this.#body);
+    const startOf = ({ byteOffset }: Buffer): number => byteOffset - this.#body.byteOffset;
     const parse = (source: Buffer): unknown => {
-      const parsed = parseExactly(source.toString());
-      // Keep the bytes of an item that only a lenient server can parse.
-      const item = parsed === undefined ? {} : parsed;
+      const item = parseLazily(scan.outline?.items?.get(startOf(source)), () => {
+        const parsed = parseExactly(source.toString());
+        // Keep the bytes of an item that only a lenient server can parse.
+        return parsed === undefined ? {} : parsed;
+      });
       if (isMap(item)) this.#sources.set(item, source);
       return item;
     };
-    return bytes[0] === OPEN_ARRAY ? itemsOf(bytes).map(parse) : parse(bytes);
+    return bytes[0] === OPEN_ARRAY ? itemsOf(scan.again(startOf(bytes))).map(parse) : parse(bytes);
   }
 
   /** Finds the bytes of the objects in a value that is replaced, because its replacement may reuse them. */
   #keepSources(value: unknown, bytes: Buffer | undefined, depth: number): void {
     if (bytes === undefined || depth === 0) return;
     if (Array.isArray(value))
-      for (const [at, item] of itemsOf(bytes).entries()) this.#keepSources(value[at], item, depth - 1);
+      for (const [at, item] of itemsOf(new JsonScan(bytes)).entries())
+        this.#keepSources(value[at], item, depth - 1);
     if (!isMap(value) || bytes[0] !== OPEN_OBJECT) return;
     this.#sources.set(value, bytes);
     for (const [name, field] of new Map(fieldsOf(new JsonScan(bytes))))
@@ -104,8 +112,7 @@ function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
     ];
 }
 
-function itemsOf(list: Buffer): Buffer[] {
-  const scan = new JsonScan(list);
+function itemsOf(scan: JsonScan): Buffer[] {
   const items: Buffer[] = [];
   for (scan.enterArray(); scan.nextItem(); ) items.push(takeValue(scan));
   return items;

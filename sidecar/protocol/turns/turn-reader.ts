@@ -41,9 +41,10 @@ const REMEMBERED_ITEMS = 512;
 
 /**
  * A cache of the hashes of long first messages, by their length and CRC-32. Every call in a conversation repeats its
- * first message, and the native checksum is many times faster than parsing and hashing.
+ * first message, and the native checksum is many times faster than parsing and hashing. Null stands for an item
+ * without user text, such as a system prompt.
  */
-const remembered = new WeakMap<TurnDialect, RecentTable<number, string>>();
+const remembered = new WeakMap<TurnDialect, RecentTable<number | null, string>>();
 
 /** Reads the turn from a parsed body and its `itemBounds`; undefined if it has no history. Never throws. */
 export function* readTurnInSteps(
@@ -150,12 +151,12 @@ function* openingOf(history: History): Steps<number> {
 }
 
 function* recall(history: History, at: number): Steps<number | undefined> {
-  const table = remembered.get(history.dialect) ?? new RecentTable<number, string>(REMEMBERED_ITEMS);
+  const table = remembered.get(history.dialect) ?? new RecentTable<number | null, string>(REMEMBERED_ITEMS);
   remembered.set(history.dialect, table);
   const bytes = history.bytesAt(at);
   const key = `${bytes.length} ${yield* inSteps(bytes, crc32, 0)}`;
-  const hash = table.get(key) ?? (yield* hashOfItem(history, at));
-  return hash === undefined ? undefined : table.set(key, hash);
+  if (table.get(key) === undefined) table.set(key, (yield* hashOfItem(history, at)) ?? null);
+  return table.get(key) ?? undefined;
 }
 
 /** Applies a hash function that can go on from an earlier value. */

@@ -5,6 +5,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
 import { denial, malformed } from '../../call/denials.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
+import { hasText } from '../../protocol/json/text-search.ts';
 import type { CallFacts } from '../../protocol/protocol.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
@@ -186,7 +187,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #restore(body: Buffer, keptId: string | undefined): void {
-    if (body.includes(NOTICE_MARKER) || this.#memory.hasUnmarked)
+    if (hasText(body, NOTICE_MARKER) || this.#memory.hasUnmarked)
       this.dialect.restore(this.#request, this.#memory);
     const continuation = keptId === undefined ? undefined : this.#memory.continuationOf(keptId);
     if (continuation === undefined) return;
@@ -201,7 +202,7 @@ export class ModelTurn implements ResponseGuard {
     const { offerMarker } = this.dialect;
     if (
       !readsToolCallsInAnswers ||
-      !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker)))
+      !(hidesTools || isUnbounded || (offerMarker && hasText(body, offerMarker)))
     )
       return undefined;
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.

@@ -37,7 +37,7 @@ const PROXY_LOGIN = `Basic ${btoa('corp:p%ss')}`;
 /** Where hosts have the APIs that the mock has below /v1. */
 const BEFORE_V1 = /^\/(?:openai|anthropic|api)(?=\/v1\/)/;
 
-export type InternetOptions = Pick<ProviderOptions, 'script'> & {
+export type InternetOptions = Pick<ProviderOptions, 'script' | 'behaviour'> & {
   /** In a namespace of `namespace.ts`, the hosts are at port 443. */
   readonly isInNamespace?: boolean;
   /** Answers for `tools.test`, in place of the echo. */

@@ -1,0 +1,134 @@
+// Recognizes runs of items that an earlier document had, wherever they now stand. It keeps digests, and no bytes.
+
+import { createCipheriv, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto';
+import { hashString, mix } from '../../../core/common/hash-string.ts';
+import type { Item } from './json-scan.ts';
+
+/** Items that follow each other in one list, each with its offset in the run. */
+export type Run = {
+  readonly bytes: number;
+  readonly items: readonly Item[];
+  readonly offsets: readonly number[];
+};
+
+/** Where a run stands. `depth` is the number of containers around it. */
+export type RunStart = { readonly bytes: Buffer; readonly start: number; readonly depth: number };
+
+type Kept = {
+  readonly run: Run;
+  readonly scope: string;
+  readonly depth: number;
+  readonly tag: Buffer;
+  readonly weight: number;
+};
+
+/** The digest of a run this long takes half a millisecond. */
+export const MAX_RUN_BYTES = 2 * 2 ** 20;
+/** Shorter runs are read as fast as they are recognized. */
+const MIN_RUN_BYTES = 4 * 1_024;
+/** An item weighs 1, and takes about 300 bytes with all that readers remember of it. */
+const MAX_WEIGHT = 40_000;
+const BYTES_PER_WEIGHT = 300;
+const RUN_WEIGHT = 4;
+const SAMPLE_BYTES = 8;
+/** After so many wrong candidates, the rest of a document is read anew. */
+const MAX_MISTAKES = 16;
+const NONCE = Buffer.alloc(12);
+
+/**
+ * The runs that were used last, of all callers.
+ *
+ * Sampled bytes only find a candidate. It counts if its scope, its depth and the GMAC of all its bytes are equal.
+ * GMAC is 15 times as fast as SHA-256 on a CPU without SHA instructions. One nonce serves, because neither the key nor a
+ * tag ever leaves this object: two inputs of at most MAX_RUN_BYTES then agree with a chance below 2^-110.
+ */
+export class KnownRuns {
+  /** The bytes of all runs that were recognized. */
+  foundBytes = 0;
+  readonly minBytes: number;
+  readonly #maxWeight: number;
+  readonly #key = createSecretKey(randomBytes(16));
+  /** Least recently used first. */
+  readonly #kept = new Map<number, Kept>();
+  #weight = 0;
+
+  constructor(minBytes = MIN_RUN_BYTES, maxWeight = MAX_WEIGHT) {
+    this.minBytes = minBytes;
+    this.#maxWeight = maxWeight;
+  }
+
+  /** The view for one document. It finds only what was kept under the same scope. */
+  within(scope: string): RunFinder {
+    const seed = hashString(scope) | 0;
+    const runWeight = RUN_WEIGHT + Math.floor(scope.length / BYTES_PER_WEIGHT);
+    let mistakes = 0;
+    return {
+      minBytes: this.minBytes,
+      find: (place) => {
+        for (const key of this.#keysAt(place, seed, place.bytes.length - place.start).reverse()) {
+          const kept = mistakes < MAX_MISTAKES ? this.#remove(key) : undefined;
+          if (kept === undefined) continue;
+          const isAlike = kept.scope === scope && kept.depth === place.depth;
+          if (isAlike && timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) {
+            this.foundBytes += kept.run.bytes;
+            return this.#add(key, kept);
+          }
+          mistakes += 1;
+        }
+        return undefined;
+      },
+      keep: (place, run) => {
+        const key = this.#keysAt(place, seed, run.bytes).at(-1);
+        if (key === undefined || run.bytes > MAX_RUN_BYTES) return;
+        const weight = run.items.reduce((sum, { parts }) => sum + 1 + parts.length, runWeight);
+        this.#remove(key);
+        this.#add(key, { run, scope, depth: place.depth, tag: this.#tagOf(place, run), weight });
+      },
+    };
+  }
+
+  /** One key for each doubling of the length up to `most`, so runs of very different lengths can share a start. */
+  #keysAt({ bytes, start }: RunStart, seed: number, most: number): number[] {
+    const keys: number[] = [];
+    let key = seed;
+    for (let length = this.minBytes; length <= Math.min(most, MAX_RUN_BYTES); length *= 2) {
+      const end = start + length;
+      for (let at = end - SAMPLE_BYTES; at < end; at += 1)
+        key = mix(mix(key, bytes[at] ?? 0), bytes[at - length / 4] ?? 0);
+      keys.push(key);
+    }
+    return keys;
+  }
+
+  #tagOf({ bytes, start }: RunStart, run: Run): Buffer {
+    const cipher = createCipheriv('aes-128-gcm', this.#key, NONCE);
+    cipher.setAAD(bytes.subarray(start, start + run.bytes)).final();
+    return cipher.getAuthTag();
+  }
+
+  #add(key: number, kept: Kept): Run {
+    this.#kept.set(key, kept);
+    this.#weight += kept.weight;
+    if (this.#weight <= this.#maxWeight) return kept.run;
+    for (const oldest of this.#kept.keys()) {
+      this.#remove(oldest);
+      if (this.#weight <= this.#maxWeight) break;
+    }
+    return kept.run;
+  }
+
+  #remove(key: number): Kept | undefined {
+    const kept = this.#kept.get(key);
+    this.#kept.delete(key);
+    this.#weight -= kept?.weight ?? 0;
+    return kept;
+  }
+}
+
+export interface RunFinder {
+  readonly minBytes: number;
+  /** The longest known run that starts here. */
+  find(place: RunStart): Run | undefined;
+  /** Ignores a run that is too short or too long. */
+  keep(place: RunStart, run: Run): void;
+}

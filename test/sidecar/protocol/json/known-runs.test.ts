@@ -1,0 +1,98 @@
+import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../../runtime/slices.ts';
+import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
+import { scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
+import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
+
+const ITEM_BYTES = 5_000;
+
+const said = (seed: number | string) => ({ role: 'user', content: ''.padEnd(ITEM_BYTES, `${seed} words `) });
+const history = (length: number, name = '') => Array.from({ length }, (_, at) => said(name + at));
+
+function read(known: KnownRuns, request: object | Buffer, scope = 'a') {
+  const body = Buffer.isBuffer(request) ? request : Buffer.from(JSON.stringify(request));
+  const before = known.foundBytes;
+  const scan = atOnce(scanOf(body, () => known.within(scope)));
+  const foundBytes = known.foundBytes - before;
+  const newItems = Math.round((body.length - foundBytes) / ITEM_BYTES);
+  return { foundBytes, newItems, runs: scan.outline?.runs.length, parsed: atOnce(parseInSteps(scan)) };
+}
+
+function grown(length: number): KnownRuns {
+  const known = new KnownRuns();
+  for (let at = 1; at <= length; at += 1) read(known, { messages: history(at) });
+  return known;
+}
+
+describe('known runs', () => {
+  it('cover all but the new item, in a few runs, also where fields behind the history move', () => {
+    const known = new KnownRuns();
+    const turns = history(60).map((_, at) =>
+      read(known, { messages: history(at + 8), system: history(2, 's') }),
+    );
+    expect(new Set(turns.slice(1).map(({ newItems }) => newItems))).toEqual(new Set([1]));
+    expect(Math.max(...turns.map(({ runs = 0 }) => runs))).toBeLessThanOrEqual(8);
+  });
+
+  it('follow cache marks that move', () => {
+    const known = new KnownRuns();
+    const turns = history(40).map((_, at) => {
+      const marked = (each: object, place: number) =>
+        place === at + 7 ? { cache_control: {}, ...each } : each;
+      return read(known, { messages: history(at + 8).map(marked) }).newItems;
+    });
+    expect(new Set(turns.slice(1))).toEqual(new Set([2]));
+  });
+
+  it('cover most of a history whose middle was edited, or whose start was compacted', () => {
+    expect(read(grown(40), { messages: history(40).with(20, said('edited')) }).newItems).toBe(1);
+    expect(read(grown(40), { messages: [said('summary'), ...history(40).slice(20)] }).newItems).toBe(1);
+  });
+
+  it('are apart for each scope', () => {
+    const known = grown(10);
+    expect(read(known, { messages: history(10) }, 'b').foundBytes).toBe(0);
+    expect(read(known, { messages: history(10) }, 'a').newItems).toBe(0);
+  });
+
+  it('do not pass for bytes that differ in one bit, wherever it is', () => {
+    const body = Buffer.from(JSON.stringify({ system: ''.padEnd(40_000, 'words ') }));
+    const known = new KnownRuns();
+    for (let at = 11; at < body.length - 2; at += 397) {
+      read(known, body);
+      expect(read(known, body).foundBytes).toBe(40_002);
+      const changed = Buffer.from(body);
+      changed.writeUInt8(body.readUInt8(at) ^ 1, at);
+      expect(read(known, changed).foundBytes).toBe(0);
+    }
+  });
+
+  it('keep the bounds on depth and on values', () => {
+    const known = new KnownRuns();
+    const deep = `{"a":${'['.repeat(62)}"${'x'.repeat(40_000)}"${']'.repeat(62)}}`;
+    expect(read(known, Buffer.from(`{"system":${deep}}`)).parsed.kind).toBe('parsed');
+    expect(read(known, Buffer.from(`{"system":[${deep}]}`)).parsed).toEqual({
+      kind: 'invalid',
+      problem: 'the body must not nest deeper than 64 levels',
+    });
+    const many = { content: Array.from({ length: 100_000 }, () => 0) };
+    expect(read(known, { messages: [many, many] }).parsed.kind).toBe('parsed');
+    const { foundBytes, parsed } = read(known, { messages: [many, many, many] });
+    expect(foundBytes).toBeGreaterThan(0);
+    expect(parsed).toEqual({ kind: 'invalid', problem: 'the body must not hold more than 250000 values' });
+  });
+
+  it('forget the conversation that was used least recently', () => {
+    const known = new KnownRuns(undefined, 100);
+    for (const name of 'abacadaeafag') read(known, { messages: history(10, name) });
+    expect(read(known, { messages: history(10, 'a') }).newItems).toBe(0);
+    expect(read(known, { messages: history(10, 'b') }).foundBytes).toBe(0);
+  });
+
+  it('are not looked for in a small request', () => {
+    const scan = atOnce(
+      scanOf(Buffer.from(JSON.stringify({ messages: history(6) })), () => expect.unreachable()),
+    );
+    expect(scan.outline).toBeUndefined();
+  });
+});
