@@ -20,7 +20,7 @@ import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
 /** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
-const MAX_ASKED_AGAIN = 3;
+export const MAX_ASKED_AGAIN = 3;
 
 /** The most tools that the `flyball-tools-removed` header lists. */
 const MAX_NAMED = 32;

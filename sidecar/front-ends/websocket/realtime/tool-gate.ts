@@ -5,14 +5,12 @@ import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../prot
 import { toCall, toResult } from '../../../protocol/openai/responses/tools/call-items.ts';
 import { toErrorText } from '../../../protocol/tool-calls/notice.ts';
 import { MAX_CALLS } from '../../../protocol/tool-calls/tool-dialect.ts';
+import { MAX_ASKED_AGAIN } from '../../../steps/model-tools/model-turn.ts';
 import { ToolDecisions } from '../../../steps/model-tools/tool-decisions.ts';
 import { NO_FACTS } from '../../http/caller.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
 import type { Message } from '../server-frames.ts';
 import { CLOSE } from '../socket-peer.ts';
-
-/** The most responses in a row that the sidecar asks for. This bounds the cost of a model that insists. */
-const MAX_ASKED_AGAIN = 3;
 
 /** The events in which a tool call may first appear. */
 export const MAY_HAVE_CALL = /^response\.(?:output_item\.|function_call_arguments\.|done$)/;

@@ -1,6 +1,7 @@
 // The call of one `response.create`: sends it when it is allowed, passes its events on, and notes its output.
 
 import { crc32 } from 'node:zlib';
+import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
 import type { Endpoint, HttpResponse } from '../../../protocol/protocol.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
@@ -10,7 +11,7 @@ import type { SocketCall } from '../socket-call.ts';
 import type { KeptConversation } from './conversations.ts';
 import { type CreateEvent, listItems } from './create-event.ts';
 import { readErrorEvent } from './error-events.ts';
-import { ERROR_TYPE, LAST_TYPE } from './lane-turns.ts';
+import { ERROR_TYPE } from './lane-turns.ts';
 
 const ITEM_DONE = 'response.output_item.done';
 /** The last events of a response from which the agent can continue. */

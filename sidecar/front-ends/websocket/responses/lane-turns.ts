@@ -1,9 +1,8 @@
 // Tells the events of a lane's turn from late ones: what the upstream sends for a response that has ended.
 
+import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
 import { EventFields, responseIdOf, TEXT_DELTA } from '../event-fields.ts';
 
-/** The events that end a response. The last two are not in OpenAI's reference, but servers send them. */
-export const LAST_TYPE = /^response\.(?:completed|incomplete|failed|done|cancelled)$/;
 export const ERROR_TYPE = /^(?:response\.)?error$/;
 
 /** Events that cannot be the first of a response whose server announces it. */

@@ -128,6 +128,16 @@ describe('a restored call', () => {
     ]);
   });
 
+  it('leaves each answer all thinking if its record, as those of earlier versions, has no thinkingLengths', () => {
+    const message = { role: 'assistant', reasoning_content: 'ab' };
+    const part = { id: 'a', function: { name: 'delete' } };
+    expect(restore(chat, { messages: [{ ...message, content: `${NOTICE}So.` }] }, part, 0).messages).toEqual([
+      { ...message, content: null, tool_calls: [part] },
+      { result: 1 },
+      { ...message, content: 'So.' },
+    ]);
+  });
+
   it('keeps the cache point after it in its own message', () => {
     const messages = [{ role: 'assistant', content: [{ text: NOTICE }, POINT] }];
     expect(restore(bedrock, { toolConfig: {}, messages }, { toolUse: {} }, 0).messages).toEqual([

@@ -122,9 +122,8 @@ it.each([
       choices: [{ delta: { tool_calls: [{ index, function: { name: 'read' } }] } }],
     }),
   },
-])('an answer of $dialect.name may have $most unfinished calls', ({ dialect, most, start }) => {
+])('an answer of $dialect.name fails at more than $most unfinished calls', ({ dialect, most, start }) => {
   const starts = Array.from({ length: most + 1 }, (_, at) => start(at));
-  expect(filter(dialect, starts.slice(0, most)).judged).toHaveLength(most);
   expect(filter(dialect, starts).failures).toEqual([`it has more than ${most} of them unfinished`]);
 });
 

@@ -9,7 +9,8 @@ import { isCall } from './call-items.ts';
 import { NOTICE_ITEM } from './history.ts';
 import { repeatedItems } from './same-items.ts';
 
-const LAST_EVENT = /^response\.(completed|incomplete|failed|cancelled|done)$/;
+/** The events that end a response. The last two are not in OpenAI's reference, but servers send them. */
+export const LAST_TYPE = /^response\.(?:completed|incomplete|failed|done|cancelled)$/;
 
 export class ResponseRewriter extends CallRewriter {
   /** What stands for each call of the current answer in its output: a notice or nothing. Undefined if it is allowed. */
@@ -58,7 +59,7 @@ export class ResponseRewriter extends CallRewriter {
   }
 
   #pass(event: JsonObject): JsonObject[] {
-    if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
+    if (LAST_TYPE.test(textOf(event.type)) || Array.isArray(event.output)) {
       this.closing = [...this.closing.slice(-1), event];
       return [];
     }
