@@ -34,7 +34,7 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. All held requests together may take four times as much memory, or 128 MiB if that is more.',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. Without a memory limit, all bodies together may take eight times as much memory, or 512 MiB if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',

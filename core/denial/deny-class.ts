@@ -311,8 +311,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   TOO_MUCH_HELD: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,
-    meaning:
-      'The call would have to wait, and the requests that wait already take all the memory that is set aside for them.',
+    meaning: 'Other requests take all the memory that the sidecar has for request bodies.',
   },
 };
 

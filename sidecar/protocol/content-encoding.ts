@@ -82,13 +82,17 @@ export async function decodeRequestBody(
       problem: 'content-encoding must be one of gzip, deflate, br and zstd, used once',
     };
   }
-  const allowedBytes = Math.min(maxBytes, Math.max(SMALL_REQUEST_BYTES, MAX_RATIO * body.length));
   try {
-    return { kind: 'decoded', body: await decode(coding, body, allowedBytes) };
+    return { kind: 'decoded', body: await decode(coding, body, maxDecodedBytes(body.length, maxBytes)) };
   } catch (error) {
     if (isTooLarge(error)) return { kind: 'too-large' };
     return { kind: 'invalid', problem: `the body must be valid ${coding}, as its content-encoding says` };
   }
+}
+
+/** The largest result of `decodeRequestBody`. */
+export function maxDecodedBytes(sentBytes: number, maxBytes: number): number {
+  return Math.min(maxBytes, Math.max(SMALL_REQUEST_BYTES, MAX_RATIO * sentBytes));
 }
 
 /** Options to decode a truncated body. They are functions because constants would load zlib in every process. */

@@ -21,6 +21,8 @@ export type SidecarParts = HostProgram & {
    * Undefined: budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
+  /** Undefined: the limit of the process. */
+  readonly memoryLimitBytes?: number | undefined;
   /** Undefined: nothing is captured. */
   readonly capture?: CaptureWish | undefined;
   /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */

@@ -142,6 +142,7 @@ async function start(
     own,
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     maxBodyBytes: settings.maxBody,
+    memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),
     signing: settings,
     clientSeen: bypass?.clientSeen,
     person: toPersonRoutes(governorParts, records.history, parts.confirmation),

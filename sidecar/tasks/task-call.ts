@@ -41,7 +41,6 @@ export const SHUTTING_DOWN: TaskOutcome = { state: 'rejected', executed: false, 
 /** The interval for checking whether an expired lease was renewed. */
 const LEASE_WAIT_MS = 1_000;
 
-const NO_CONNECTION = { askForBody: () => undefined, adjustFlow: () => undefined };
 const NO_LISTENER: ResponseListener = { overflowed: () => undefined, ended: () => undefined };
 
 export class TaskCall {
@@ -118,9 +117,7 @@ export class TaskCall {
   ) => {
     const { startCall, connection } = this.#context;
     const request = { ...head, framing: bytes.length, expectation: undefined };
-    const body = new IncomingBody(request, NO_CONNECTION);
-    body.push(bytes, true);
-    return startCall({ request, body, response, connection });
+    return startCall({ request, body: IncomingBody.of(bytes), response, connection });
   };
 
   #answered(response: BufferedResponse): void {

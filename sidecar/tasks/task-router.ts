@@ -61,10 +61,13 @@ export class TaskRouter {
       else if (intent.kind === 'edit') {
         const response = new EditedResponse(messages.response, intent.edit, MAX_RESULT_BYTES, intent.mends);
         startCall({ ...messages, request: toCallHead(messages.request), response });
-      } else
+      } else {
+        // The call of a task has a body of its own.
+        messages.body.gate?.release();
         this.#serve(intent, messages, target, startCall).catch((error: unknown) =>
           this.#fail(messages, error, intent),
         );
+      }
     });
   }
 

@@ -33,7 +33,9 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     const isStreamed = body instanceof IncomingBody;
     const headers = [...fields];
     if (isStreamed && body.framing !== 'chunked') headers.push('content-length', String(body.framing));
-    const sent = isStreamed ? this.#toStream(body) : Array.isArray(body) ? Buffer.concat(body) : body;
+    if (Array.isArray(body))
+      headers.push('content-length', String(body.reduce((sum, { length }) => sum + length, 0)));
+    const sent = isStreamed ? this.#toStream(body) : Array.isArray(body) ? toDraining([...body]) : body;
     // Over HTTP/2 a WebSocket has another handshake (RFC 8441), whose response the client could not verify.
     const switching = request.upgrade && { upgrade: request.upgrade, allowH2: false };
     const options = { origin, method, path, headers, body: sent, headersTimeout, bodyTimeout };
@@ -111,4 +113,14 @@ function toFields(headers: Headers): Fields {
   return Object.entries(headers).flatMap(([name, values = []]) =>
     [values].flat().flatMap((value) => [name, value]),
   );
+}
+
+/** undici keeps a request until its response ends. This stream keeps no part that it has passed on. */
+function toDraining(parts: Buffer[]): Readable {
+  return new Readable({
+    objectMode: true,
+    read() {
+      this.push(parts.shift() ?? null);
+    },
+  });
 }

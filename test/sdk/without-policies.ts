@@ -55,6 +55,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
     workload: WORKLOAD,
     log: SILENT,
     maxBodyBytes: 2 ** 20,
+    memoryLimitBytes: 0,
     nextDecisionId: createDecisionIds(0).next,
     providers: PROVIDERS,
     upstreams: new Map([[dialect, upstream]]),

@@ -11,11 +11,11 @@ import { idleTimeoutMs } from './caller.ts';
 import { planCapEdits } from './cap-edits.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
-import { Forwarding } from './forwarding.ts';
+import { type ForwardedRequest, Forwarding, type Sending } from './forwarding.ts';
 import { withForwarded } from './header-pass.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
-import type { AllowedRequest, MeteredRequest } from './read-request.ts';
+import type { AllowedRequest, MeteredRequest, ReadRequest } from './read-request.ts';
 import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
 
 /** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
@@ -24,13 +24,8 @@ export function createForwarding(
   proxied: ProxiedRequest,
   { read, calls, result, begin, toDenialResponse }: AllowedRequest,
 ): Forwarding {
-  const {
-    messages,
-    upstream,
-    target,
-    headers,
-    caller: { trace },
-  } = proxied;
+  const { messages, upstream, target, headers } = proxied;
+  const { trace } = proxied.caller;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
   const cap = planCapEdits(facts, allowed, upstream, context.rejectedEdits);
@@ -46,10 +41,7 @@ export function createForwarding(
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
   const { trial } = cap;
-  return new Forwarding(context, {
-    messages,
-    upstream,
-    target,
+  const sending: Sending = {
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
     trial: trial && {
@@ -57,6 +49,12 @@ export function createForwarding(
         withSplices(plain, sent, asksForUsage && splice ? [trial.splice, splice] : [trial.splice]),
       onRejected: trial.onRejected,
     },
+    modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
+  };
+  const forwarded = {
+    messages,
+    upstream,
+    target,
     relay: proxied.toolMessage?.toRelay?.(allowed[0]?.call),
     onData: proxied.toolMessage?.onData,
     decisionId,
@@ -65,19 +63,26 @@ export function createForwarding(
       (call, at) =>
         new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap.imposed?.all, cap.mostTokens),
     ),
-    modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
     outputCap: cap.imposed?.each,
     isBackground: facts.background,
     showsLimits: keyPlace !== undefined,
-    createReader: (head, usageSpliced) => {
-      const asked = { stream: facts.stream, usageSpliced, answers: facts.answers };
-      const reader = endpoint?.createUsageReader(asked, head);
-      if (reader === undefined || job === undefined) return reader;
-      return context.jobs.watch(job, reader, readServedHeaders(head.fields ?? NO_FIELDS));
-    },
+    createReader: toReaderFactory(context, read),
     begin,
     toDenialResponse,
-  });
+  };
+  return new Forwarding(context, forwarded, sending);
+}
+
+/** A function of its own, so that the result does not refer to the body. */
+function toReaderFactory(
+  { jobs }: ProxyContext,
+  { facts: { stream, answers }, endpoint, job }: ReadRequest,
+): ForwardedRequest['createReader'] {
+  return (head, usageSpliced) => {
+    const reader = endpoint?.createUsageReader({ stream, usageSpliced, answers }, head);
+    if (reader === undefined || job === undefined) return reader;
+    return jobs.watch(job, reader, readServedHeaders(head.fields ?? NO_FIELDS));
+  };
 }
 
 /**

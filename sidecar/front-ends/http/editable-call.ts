@@ -43,8 +43,15 @@ export class EditableCall implements EditableModelCall {
   readonly #request: ProxiedRequest;
   readonly #parsed: ParsedCall;
   readonly #target: UpstreamTarget;
+  readonly #mayCopy: (bodyBytes: number) => boolean;
 
-  constructor({ prices }: ProxyContext, request: ProxiedRequest, parsed: ParsedCall) {
+  constructor(
+    { prices }: ProxyContext,
+    request: ProxiedRequest,
+    parsed: ParsedCall,
+    mayCopy: (bodyBytes: number) => boolean,
+  ) {
+    this.#mayCopy = mayCopy;
     this.#prices = prices;
     this.#request = request;
     this.#parsed = parsed;
@@ -65,7 +72,7 @@ export class EditableCall implements EditableModelCall {
 
   withModel(from: string, model: string, maxOutputTokens: number | undefined): ModelVariant | undefined {
     const proxied = this.#request;
-    if (this.#parsed.facts.isTiedToModel) return undefined;
+    if (this.#parsed.facts.isTiedToModel || !this.#mayCopy(this.#parsed.body.length)) return undefined;
     const asked = { ...this.#parsed, model: from, target: this.#target };
     const changed = forOtherModel(asked, proxied.upstream, model, maxOutputTokens);
     if (changed === undefined) return undefined;

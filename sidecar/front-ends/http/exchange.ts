@@ -2,7 +2,8 @@
 //
 // The methods of `Exchange` are in the order in which a request passes them:
 // 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` finds out what the path means.
-// 2. Read the body: `#readToolCall`, or `ModelCall` (model-call.ts). Other routes go straight to step 3.
+// 2. Read the body, once there is memory for it (body-claim.ts): `#readToolCall`, or `ModelCall` (model-call.ts). Other
+//    routes go straight to step 3.
 // 3. Decide: `#decide` estimates the cost, and submits the calls to the admission steps (sidecar/call/admission.ts).
 // 4. Respond: `#forward` sends an allowed request upstream (forwarding.ts). `#sendDenial` responds to a denied one.
 // 5. End: `#end` runs when the response closes, and releases whatever is still open.
@@ -10,7 +11,6 @@
 // The methods after these handle events from outside: timers, interruptions, cancellations and shutdown.
 
 import type { Call } from '../../../core/call/call.ts';
-import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { Admission } from '../../call/admission.ts';
 import { malformed } from '../../call/denials.ts';
@@ -21,14 +21,14 @@ import { InterruptibleResponse } from '../../protocol/response/interruptible-res
 import { sendResponse } from '../../protocol/response/send-response.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
-import { sizeOf } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
+import { BodyClaim } from './body-claim.ts';
+import { holdOf } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody } from './header-pass.ts';
-import { tooMuchHeld } from './http-denials.ts';
 import { ModelCall, type ReadExtras } from './model-call.ts';
 import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -49,12 +49,11 @@ export class Exchange implements OpenCall {
   /** The response to the client, after all edits. */
   readonly #response: InterruptibleResponse;
   readonly #admission: Admission;
+  readonly #body: BodyClaim;
   #model: ModelCall | undefined;
   #forwarding: Forwarding | undefined;
   /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
   #earlyCancellations: Cancellation[] | undefined;
-  /** Undefined unless the body is counted in `HeldBodies`. */
-  #uncountBody: (() => void) | undefined;
   /** Undefined once the exchange has ended. */
   #ended: (() => void) | undefined;
 
@@ -65,6 +64,13 @@ export class Exchange implements OpenCall {
     this.#response = response;
     this.#admission = new Admission(context);
     this.#request = new ProxiedRequest(context, { request, body, response, connection }, target, upstream);
+    this.#body = BodyClaim.of(context, messages, {
+      identify: () => this.#admission.calls[0]?.request.call ?? this.sent[0] ?? this.#request.identify(),
+      patienceMs: () =>
+        this.#admission.deadline.leftForRule(holdOf(upstream.service, this.#request.headers.single)),
+      waited: (ms) => this.#admission.deadline.add('rule', ms),
+      deny: (denial) => (this.#admission.isHeld ? this.#admission.deny(() => denial) : this.#deny(denial)),
+    });
   }
 
   /** The agent that makes the request. */
@@ -150,7 +156,10 @@ export class Exchange implements OpenCall {
       else
         this.#decide(
           { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable },
-          { readAgain: () => this.#readToolCall(pathNames, isUnreadable, body) },
+          {
+            copiedBytes: body?.sent && body.seen?.length,
+            readAgain: () => this.#readToolCall(pathNames, isUnreadable, body),
+          },
         );
     });
   }
@@ -159,6 +168,7 @@ export class Exchange implements OpenCall {
     this.#model = new ModelCall(this.#context, this.#request, endpoint, {
       decide: (read, extras) => this.#decide(read, extras),
       deny: (denial) => this.#deny(denial),
+      mayCopy: (bytes) => this.#ended !== undefined && this.#body.mayCopy(bytes),
       fail: (denial) => {
         const answer = this.#forwarding?.reject(denial, this.#response.hasBegun);
         if (answer === undefined || this.#response.hasBegun) this.#response.destroy();
@@ -171,12 +181,14 @@ export class Exchange implements OpenCall {
   // 3. Decide
 
   /** Estimates the cost of the calls and submits them. They are allowed or denied at once, or after a hold. */
-  #decide(read: ReadRequest, { model, asking, keptBytes = 0, readAgain }: ReadExtras = {}): void {
+  #decide(read: ReadRequest, extras: ReadExtras = {}): void {
     if (this.#ended === undefined) return;
+    const { model, asking, readAgain } = extras;
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     const { messages, toolMessage } = this.#request;
     const { body } = read.facts;
     const isKnown = calls.length === 1 && (body !== undefined || messages.request.framing === 0);
+    this.#body.keep(body?.length ?? messages.body.waitingBytes, extras);
     this.#admission.submit({
       requests: calls.map(({ request }) => request),
       sent: isKnown
@@ -190,23 +202,7 @@ export class Exchange implements OpenCall {
         else this.#forward(model.changed, result);
       },
     });
-    if (this.#admission.isHeld) this.#countBody((body?.length ?? messages.body.waitingBytes) + keptBytes);
-  }
-
-  /** Counts the head and the body of a held request in `HeldBodies` until the request is sent, denied or abandoned. */
-  #countBody(bytes: number): void {
-    const [first] = this.#admission.calls;
-    if (first === undefined) return;
-    const total = bytes + sizeOf(this.#request.messages.request.fields, 32);
-    this.#uncountBody ??= this.#context.heldBodies.add(subjectOf(first.request.call), total, () => {
-      this.#uncountBody = undefined;
-      this.#admission.deny(() => tooMuchHeld(this.#request.messages.connection.id));
-    });
-  }
-
-  #endHold(): void {
-    this.#uncountBody?.();
-    this.#uncountBody = undefined;
+    if (this.#admission.isHeld) this.#body.setHeld(true);
   }
 
   // 4. Respond
@@ -216,7 +212,7 @@ export class Exchange implements OpenCall {
     const request = this.#request;
     const asksForUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
     if (asksForUsage) request.headers = forOtherBody(request.headers);
-    this.#endHold();
+    this.#body.setHeld(false);
     this.#model?.guardAnswer();
     this.#forwarding = createForwarding(this.#context, request, {
       read: asksForUsage ? { ...read, facts: asking } : read,
@@ -224,6 +220,8 @@ export class Exchange implements OpenCall {
       result,
       begin: (status, fields, reason) => {
         this.#model?.guardAnswer();
+        // A protocol of tool servers keeps what it has parsed until the response ends.
+        if (request.toolMessage === undefined) this.#body.answered(this.#model?.dropBody);
         request.messages.response.begin(status, this.#admission.answered(status, fields), reason);
         return request.messages.response;
       },
@@ -240,7 +238,7 @@ export class Exchange implements OpenCall {
 
   /** Responds with a recorded denial, in the client's protocol. */
   #sendDenial(recorded: RecordedDenial): void {
-    this.#endHold();
+    this.#body.release();
     sendResponse(this.#request.messages.response, this.#toDenialResponse(recorded));
   }
 
@@ -256,7 +254,7 @@ export class Exchange implements OpenCall {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
-    this.#endHold();
+    this.#body.release();
     this.#admission.abandon();
     this.#model?.close();
     if (this.#forwarding === undefined) ended();

@@ -12,6 +12,7 @@ import { WatchedAnswer } from '../../steps/adaptive/watched-answer.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../../transport/http1/dispatcher.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { ResponseHead } from '../../transport/http1/head.ts';
+import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { dispatchWithFallback, UNKNOWN_FIELD } from '../../upstream/fallback.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
@@ -39,25 +40,26 @@ type TrialEdit = {
   onRejected(): void;
 };
 
-/** Everything that is needed to forward one request. */
+/** What a forwarding needs only until its answer begins. Nothing else of it refers to the body. */
+export type Sending = {
+  readonly request: OutgoingRequest;
+  /** Creates a copy of the request that asks for usage in its stream; undefined if not needed. */
+  readonly toAskingRequest: (() => OutgoingRequest) | undefined;
+  readonly trial: TrialEdit | undefined;
+  /** Undefined if this is not a model call. */
+  readonly modelCall: SentModelCall | undefined;
+};
+
+/** What a forwarding needs until it ends. */
 export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
-  readonly request: OutgoingRequest;
-  /**
-   * Creates a copy of the request that asks for usage in its stream; undefined if not needed. The copied body is not
-   * kept.
-   */
-  readonly toAskingRequest: (() => OutgoingRequest) | undefined;
-  readonly trial: TrialEdit | undefined;
   readonly relay?: CallRelay | undefined;
   /** See `ToolMessage.onData`. */
   readonly onData?: ((data: Buffer) => void) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
-  /** Undefined if this is not a model call. */
-  readonly modelCall: SentModelCall | undefined;
   /** The output cap that the sidecar wrote into the body; undefined if the client's cap is unchanged. */
   readonly outputCap: number | undefined;
   /** The provider keeps running even if the connection closes. */
@@ -71,6 +73,10 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
 export class Forwarding implements ResponseHandler {
   readonly #context: ProxyContext;
   readonly #forwarded: ForwardedRequest;
+  /** Undefined once the answer has begun. */
+  #sending: Sending | undefined;
+  /** The lists of parts that dispatchers have got. They keep a request until its response ends, so these are emptied. */
+  readonly #lent: Buffer[][] = [];
   #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
   #transfer: Transfer | undefined;
@@ -89,15 +95,16 @@ export class Forwarding implements ResponseHandler {
   #asksForUsage: boolean;
   readonly #watched: WatchedAnswer | undefined;
 
-  constructor(context: ProxyContext, forwarded: ForwardedRequest) {
+  constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: Sending) {
     this.#context = context;
     this.#forwarded = forwarded;
+    this.#sending = sending;
     this.#response = forwarded.messages.response;
-    this.#asksForUsage = forwarded.toAskingRequest !== undefined;
+    this.#asksForUsage = sending.toAskingRequest !== undefined;
     this.#watched = WatchedAnswer.of(
       forwarded.calls,
       context.clock,
-      forwarded.modelCall?.read.facts.stream === true,
+      sending.modelCall?.read.facts.stream === true,
     );
   }
 
@@ -108,31 +115,45 @@ export class Forwarding implements ResponseHandler {
 
   /** Sends the request. */
   start(): void {
-    const { request, toAskingRequest, calls, relay } = this.#forwarded;
-    const first = toAskingRequest?.() ?? request;
+    const { calls, relay } = this.#forwarded;
+    if (this.#sending === undefined) return;
+    const first = this.#sending.toAskingRequest?.() ?? this.#sending.request;
     this.#transfer = relay?.dispatch(first, this) ?? this.#send(first);
     for (const { allowed } of calls) allowed.record();
   }
 
   #send(request: OutgoingRequest): Transfer {
-    const { upstream, trial } = this.#forwarded;
-    if (trial === undefined) return upstream.dispatcher.dispatch(request, this);
-    return dispatchWithFallback(upstream.dispatcher, trial.toRequest(request, this.#asksForUsage), this, {
+    const { dispatcher } = this.#forwarded.upstream;
+    const trial = this.#sending?.trial;
+    if (trial === undefined) return dispatcher.dispatch(this.#lend(request), this);
+    const { onRejected } = trial;
+    return dispatchWithFallback(dispatcher, this.#lend(trial.toRequest(request, this.#asksForUsage)), this, {
       statuses: UNKNOWN_FIELD,
-      request,
+      request: this.#lend(request),
       onAccepted: (form) => {
-        if (form === 'second') trial.onRejected();
+        if (form === 'second') onRejected();
       },
     });
+  }
+
+  /** The request with a body that can be taken back, unless that is small. */
+  #lend(request: OutgoingRequest): OutgoingRequest {
+    const { body } = request;
+    const isLarge =
+      Buffer.isBuffer(body) && body.length > READ_AHEAD_BYTES && !this.#forwarded.upstream.isStdio;
+    const parts = isLarge ? [body] : body;
+    if (!Array.isArray(parts)) return request;
+    this.#lent.push(parts);
+    return { ...request, body: parts };
   }
 
   /**
    * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
    */
-  #resendUnchanged(): void {
+  #resendUnchanged({ request }: Sending): void {
     this.#asksForUsage = false;
     this.#transfer?.abort();
-    this.#transfer = this.#send(this.#forwarded.request);
+    this.#transfer = this.#send(request);
   }
 
   /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */
@@ -178,22 +199,25 @@ export class Forwarding implements ResponseHandler {
   }
 
   onHead(head: ResponseHead): void {
-    if (head.status < 200) this.#inform(head);
-    else if (this.#asksForUsage && UNKNOWN_FIELD.has(head.status)) this.#resendUnchanged();
-    else this.#begin(head);
+    const sending = this.#sending;
+    if (head.status < 200 || sending === undefined) this.#inform(head);
+    else if (this.#asksForUsage && UNKNOWN_FIELD.has(head.status)) this.#resendUnchanged(sending);
+    else this.#begin(head, sending);
   }
 
-  #begin({ status, reason, fields }: ResponseHead): void {
+  #begin({ status, reason, fields }: ResponseHead, { request, toAskingRequest, modelCall }: Sending): void {
     const { forwarded: out, contentType, contentEncoding, contentLength } = readAnswerHeaders(fields);
-    const { messages, upstream, toAskingRequest, createReader } = this.#forwarded;
+    const { messages, upstream, createReader } = this.#forwarded;
+    this.#sending = undefined;
+    for (const parts of this.#lent) parts.length = 0;
     this.#state = 'answering';
     this.#status = status;
-    this.#watched?.head(this.#forwarded.request, status, fields);
+    this.#watched?.head(request, status, fields);
     if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
       this.#context.rejectedEdits.usageOption.add(upstream.paths);
     this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
     this.#served = this.#reader && readServedHeaders(fields);
-    if (isRedirect(status)) this.#rewriteLocation(out);
+    if (isRedirect(status)) this.#rewriteLocation(out, modelCall);
     if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
@@ -224,9 +248,9 @@ export class Forwarding implements ResponseHandler {
     if (showsLimits) showLimits(headers, standings, clock.wallMs());
   }
 
-  #rewriteLocation(headers: string[]): void {
+  #rewriteLocation(headers: string[], modelCall: SentModelCall | undefined): void {
     const at = headers.findIndex((name, index) => index % 2 === 0 && name === 'location') + 1;
-    const { upstream, target, modelCall } = this.#forwarded;
+    const { upstream, target } = this.#forwarded;
     if (at > 0) headers[at] = this.#context.redirects.rewrite(headers[at] ?? '', upstream, target, modelCall);
   }
 

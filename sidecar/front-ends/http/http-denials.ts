@@ -34,8 +34,8 @@ export function bodyTooLarge(maxBytes: number): Denial {
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
-/** Denies a held request to free memory. The wait has jitter that depends on the connection. */
+/** Denies a request whose body has no room in memory. The wait has jitter that depends on the connection. */
 export function tooMuchHeld(connectionId: number): Denial {
-  const detail = 'The requests that wait take too much memory, and this caller has the most of them.';
+  const detail = 'Send fewer large requests at once and without pauses, or give the sidecar more memory.';
   return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
 }

@@ -13,10 +13,10 @@ import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
 import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
 import { BackgroundJobs } from './background-jobs.ts';
+import { BodyMemory, budgetBytesOf } from './body-memory.ts';
 import type { CallerSources } from './caller.ts';
 import { RejectedEdits } from './cap-edits.ts';
 import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
-import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { RequestRouter, type RouterOptions } from './request-router.ts';
@@ -29,12 +29,14 @@ export type HttpProxyOptions = Omit<
   | 'callers'
   | 'toolServers'
   | 'jobs'
-  | 'heldBodies'
+  | 'bodyMemory'
   | 'redirects'
   | 'rejectedEdits'
   | 'knownRuns'
 > & {
   readonly steps: readonly AdmissionStep[];
+  /** As `process.constrainedMemory` reports it. */
+  readonly memoryLimitBytes: number;
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -72,7 +74,7 @@ export class HttpProxy {
       ...options,
       admissions: new Admissions(options.governor, options.steps),
       jobs: new BackgroundJobs(options.clock),
-      heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
+      bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       knownRuns: new KnownRuns(),
       rejectedEdits: new RejectedEdits(),
@@ -97,6 +99,7 @@ export class HttpProxy {
     });
     this.#toppingUp = setInterval(() => {
       for (const exchange of this.#open.all()) exchange.topUp();
+      this.#context.bodyMemory.tick();
     }, TOP_UP_INTERVAL_MS).unref();
   }
 
@@ -150,6 +153,7 @@ export class HttpProxy {
     this.#options.tasks.drain();
     this.#router.drain();
     this.#context.admissions.drain();
+    this.#context.bodyMemory.drain();
     for (const exchange of this.#open.all()) exchange.drain?.();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.

@@ -6,10 +6,11 @@ import type { SubmittedCalls } from '../../call/admission.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import { ModelTurn } from '../../steps/model-tools/model-turn.ts';
+import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
 import { forOtherBody } from './header-pass.ts';
-import { bodyTooLarge } from './http-denials.ts';
+import { bodyTooLarge, tooMuchHeld } from './http-denials.ts';
 import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -19,18 +20,19 @@ import type { RedirectedCall } from './redirects.ts';
 type Parsed = Extract<ParsedBody, { kind: 'parsed' }>;
 
 /** What a request needs only until it is decided. It may refer to copies of the body. */
-export type ReadExtras = Pick<SubmittedCalls, 'readAgain'> & {
-  readonly model?: EditableCall;
-  /** See `ParsedBody`. */
-  readonly asking?: RequestFacts | undefined;
-  /** The size of a copy of the body that is kept beside the one to send. */
-  readonly keptBytes?: number;
-};
+export type ReadExtras = Pick<SubmittedCalls, 'readAgain'> &
+  BodyCopies & {
+    readonly model?: EditableCall;
+    /** See `ParsedBody`. */
+    readonly asking?: RequestFacts | undefined;
+  };
 
-/** The exchange that a model call belongs to. After it has ended, it ignores all three. */
+/** The exchange that a model call belongs to. After it has ended, it ignores every call. */
 export type ModelCallHost = {
   decide(read: ReadRequest, extras?: ReadExtras): void;
   deny(denial: Denial): void;
+  /** See `BodyClaim.mayCopy`. */
+  mayCopy(bodyBytes: number): boolean;
   /** Responds with the denial instead of the upstream's answer, or destroys the response if it has started. */
   fail(denial: Denial): void;
 };
@@ -58,6 +60,12 @@ export class ModelCall {
   /** A tool call in the answer is held. */
   get isHeld(): boolean {
     return this.#turn?.isHeld === true;
+  }
+
+  /** Gives up the body that is kept for a follow-up request. Undefined if none is kept. */
+  get dropBody(): (() => void) | undefined {
+    const turn = this.#turn;
+    return turn && (() => turn.dropBody());
   }
 
   /** Reads and parses the body. */
@@ -113,17 +121,23 @@ export class ModelCall {
   /** Applies the active rules to the request. `body` is its decoded body, perhaps with a note added. */
   #prepare(parsed: Parsed, body: Buffer): void {
     const { facts, decoded, asking, turn } = parsed;
+    const { mayCopy } = this.#host;
+    if (!mayCopy(decoded.length)) {
+      this.#host.deny(tooMuchHeld(this.#request.messages.connection.id));
+      return;
+    }
     this.#request.restore();
     this.#facts = facts.calls[0] ?? NO_FACTS;
     this.#prepared = this.#toTurn();
     const prepared = this.#prepared?.prepare(body, this.#facts, facts.background) ?? body;
     const decide = (sent: RequestFacts, plain: Buffer): void => {
       const read = { facts: sent, endpoint: this.#endpoint };
-      const model = new EditableCall(this.#context, this.#request, { ...read, body: plain, turn });
+      const model = new EditableCall(this.#context, this.#request, { ...read, body: plain, turn }, mayCopy);
       this.#host.decide(read, {
         model,
         asking: sent === facts ? asking : undefined,
-        keptBytes: decoded === facts.body ? 0 : decoded.length,
+        decodedBytes: decoded === facts.body ? 0 : decoded.length,
+        copiedBytes: sent === facts ? 0 : Math.max(plain.length, decoded.length),
         readAgain: () => this.#prepare(parsed, model.noted ?? body),
       });
     };
@@ -136,8 +150,13 @@ export class ModelCall {
     this.#request.restore();
     this.#parseRewritten(toBody(), (facts, body) => {
       const read = { facts, endpoint: this.#endpoint };
-      const model = new EditableCall(this.#context, this.#request, { ...read, body, turn: undefined });
-      this.#host.decide(read, { model, readAgain: () => this.#askAgain(toBody) });
+      const model = new EditableCall(
+        this.#context,
+        this.#request,
+        { ...read, body, turn: undefined },
+        this.#host.mayCopy,
+      );
+      this.#host.decide(read, { model, copiedBytes: body.length, readAgain: () => this.#askAgain(toBody) });
     });
   }
 
@@ -188,6 +207,7 @@ export class ModelCall {
       isFetched: this.#isFetched,
       toCaller: () => this.#request.toModelCaller(this.#facts),
       ask: (toBody) => this.#askAgain(toBody),
+      mayCopy: this.#host.mayCopy,
       fail: this.#host.fail,
     });
   }

@@ -69,7 +69,8 @@ export function readParsedBody(
           sent,
         );
   const decode = async (sent: Buffer): Promise<void> => {
-    const decoded = await decodeRequestBody(sent, encoding, maxBytes);
+    const decoding = decodeRequestBody(sent, encoding, maxBytes);
+    const decoded = await (body.gate?.during(decoding) ?? decoding);
     if (decoded.kind === 'decoded') inSlices(parseBody(decoded.body, sent), connection, done);
     else if (decoded.kind === 'too-large') done({ kind: 'too-large', body: sent });
     else done(denied(malformed(decoded.problem)));

@@ -152,7 +152,8 @@ export class ProxiedRequest {
         toRepeatable: () => toRepeatable(this, call, request.body),
       },
       meters: {
-        metered,
+        // The output cap refers to the body, and the meters outlast that.
+        metered: metered && { ...metered, output: undefined },
         tool,
         timed,
         isRefunded: facts.isRefunded,

@@ -6,9 +6,9 @@ import type { Meter } from '../../protocol/meter/meter.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
 import type { RecordStore } from '../../steps/model-tools/record-store.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
+import type { BodyMemory } from './body-memory.ts';
 import type { CallerSources } from './caller.ts';
 import type { RejectedEdits } from './cap-edits.ts';
-import type { HeldBodies } from './held-bodies.ts';
 import type { Redirects } from './redirects.ts';
 import type { ToolServers } from './tool-servers.ts';
 
@@ -22,7 +22,7 @@ export type ProxyContext = AdmissionContext & {
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
   readonly jobs: BackgroundJobs;
-  readonly heldBodies: HeldBodies;
+  readonly bodyMemory: BodyMemory;
   readonly knownRuns: KnownRuns;
   readonly redirects: Redirects;
   readonly rejectedEdits: RejectedEdits;

@@ -3,10 +3,11 @@
 
 import type { Socket } from 'node:net';
 import { clientOfCall } from '../../../common/agent-env/clients.ts';
-import { UNKNOWN } from '../../../core/call/call.ts';
+import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { requestProblem } from '../../../runtime/request-problem.ts';
+import { holdBoundMs, USUAL_PATIENCE_MS } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
@@ -32,6 +33,7 @@ import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
 import { withDetour } from '../../upstream/detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
+import { BodyClaim } from './body-claim.ts';
 import { NO_FACTS, RequestCaller } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
@@ -178,7 +180,20 @@ export class RequestRouter implements RequestHandler {
     else if (isSwitch(messages.request))
       this.#denyAndClose(messages, upgradeNotForwarded(messages.request.upgrade));
     else if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
-    else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+    else {
+      this.#claimEarly(messages, target);
+      this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+    }
+  }
+
+  /** Counts a body that may be read before its request becomes an exchange, and so before its user is known. */
+  #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
+    const claim = BodyClaim.of(this.#context, messages, {
+      identify: () => this.#identify(agent),
+      patienceMs: () => holdBoundMs(USUAL_PATIENCE_MS),
+      deny: (reason) => this.#deny(messages, reason, agent),
+    });
+    messages.response.on('close', () => claim.release());
   }
 
   async #serveSocket(request: SocketRequest): Promise<void> {
@@ -236,6 +251,7 @@ export class RequestRouter implements RequestHandler {
       return;
     }
     const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    this.#claimEarly(messages, target);
     this.#signed.admit(messages, upstream, {
       isForUpstream: target.isAbsolute === true,
       deny: denyCall,
@@ -260,10 +276,7 @@ export class RequestRouter implements RequestHandler {
    */
   #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
     const { clock } = this.#context;
-    const call = new RequestCaller(this.#context, { fields: [] }, { agent }).identify(NO_TARGET, {
-      facts: NO_FACTS,
-    });
-    const { decisionId } = deny(this.#context, { call, denial: reason });
+    const { decisionId } = deny(this.#context, { call: this.#identify(agent), denial: reason });
     const toDenialResponse = denialFormatOf(
       this.#options.upstreams,
       request?.method ?? '',
@@ -271,6 +284,12 @@ export class RequestRouter implements RequestHandler {
     );
     const form = clientOfCall(request && fieldValue(request.fields, 'user-agent'))?.denials?.[reason.class];
     return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1, form });
+  }
+
+  #identify(agent: string | undefined): Call {
+    return new RequestCaller(this.#context, { fields: [] }, { agent }).identify(NO_TARGET, {
+      facts: NO_FACTS,
+    });
   }
 }
 

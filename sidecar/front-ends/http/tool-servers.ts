@@ -154,12 +154,10 @@ export function readToolBody(
   const isUnbounded = body.framing === 'chunked' ? RECORD_STREAM.test(type) : body.framing > maxBytes;
   const parse = (sent: Buffer, seen: Buffer | undefined): void =>
     inSlices(toToolBody(sent, seen, type), connection, done);
-  const parseWhole = (sent: Buffer): void => {
-    if (isPlain) parse(sent, sent);
-    else
-      void decodeRequestBody(sent, encoding, maxBytes).then((decoded) =>
-        parse(sent, decoded.kind === 'decoded' ? decoded.body : undefined),
-      );
+  const decode = async (sent: Buffer): Promise<void> => {
+    const decoding = decodeRequestBody(sent, encoding, maxBytes);
+    const decoded = await (body.gate?.during(decoding) ?? decoding);
+    parse(sent, decoded.kind === 'decoded' ? decoded.body : undefined);
   };
   const flowOn = (): void => {
     body.unwatch();
@@ -176,8 +174,8 @@ export function readToolBody(
     if (flowsOn && body.waitingBytes > 0) flowOn();
     else if (body.isComplete) {
       body.unwatch();
-      inSlices(body.takeInSteps(), connection, parseWhole);
-    } else if (mayBeDuplex) pause = setTimeout(flowOn, DUPLEX_PAUSE_MS).unref();
+      inSlices(body.takeInSteps(), connection, (sent) => (isPlain ? parse(sent, sent) : void decode(sent)));
+    } else if (mayBeDuplex) pause = setTimeout(() => body.isAtGate || flowOn(), DUPLEX_PAUSE_MS).unref();
   }, maxBytes);
 }
 

@@ -2,10 +2,13 @@
 
 import type { Duplex } from 'node:stream';
 import type { Call } from '../../../core/call/call.ts';
+import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { deny } from '../../call/deny.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import type { Switched } from '../../transport/http1/dispatcher.ts';
+import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
+import type { Claim } from '../http/body-memory.ts';
 import type { ProxiedRequest } from '../http/proxied-request.ts';
 import type { ProxyContext } from '../http/proxy-context.ts';
 import type { SocketRequest, StartExchange } from '../http/socket-front-end.ts';
@@ -20,6 +23,7 @@ const BROKE_OFF =
   'The upstream broke off: open a new socket. A call that was running may have been executed.';
 const TIMED_OUT = 'The upstream did not answer in time: open a new socket. The call may have been executed.';
 const ABORTED = 'A running call had to be aborted, which ends its socket: open a new one.';
+const NO_MEMORY = 'The sidecar has no memory for this message: open a new socket later, or send less.';
 
 /** What a socket knows from its handshake. */
 export type Handshake = {
@@ -31,6 +35,8 @@ export type Handshake = {
 
 /** Reads the messages of one kind of socket, and makes calls of them. */
 export interface Session {
+  /** The bytes of the messages that wait for their turn. It calls `countMessages` when they change. */
+  readonly waitingBytes?: number;
   fromAgent(message: Message): void;
   fromUpstream(message: Message): void;
   /** Called every second. */
@@ -49,10 +55,15 @@ export class ProxiedSocket implements CallSocket {
   readonly agent: SocketPeer;
   readonly upstream: SocketPeer;
   readonly session: Session;
+  /** Whose memory the socket's messages and conversations take. */
+  readonly subject = () => subjectOf(this.caller.identify());
   /** Not a set: its outgrown tables stay in the old generation, and would retain calls that have ended. */
   #calls: readonly SocketCall[] = [];
   /** Set if the socket closes as soon as it has no open call. */
   #closing: Closing | undefined;
+  /** What the agent has sent since its last whole message. */
+  #arrivedBytes = 0;
+  #claim: Claim | undefined;
 
   constructor(
     { context, start, request, caller }: Handshake,
@@ -65,7 +76,11 @@ export class ProxiedSocket implements CallSocket {
     this.request = request;
     this.caller = caller;
     this.agent = new SocketPeer('agent', agent, context.maxBodyBytes, {
-      onMessage: (message) => this.session.fromAgent(message),
+      onMessage: (message) => {
+        this.#arrivedBytes = 0;
+        this.countMessages();
+        this.session.fromAgent(message);
+      },
       onDrain: () => {
         this.upstream.release(this.agent);
         this.agent.release(this.agent);
@@ -80,6 +95,21 @@ export class ProxiedSocket implements CallSocket {
         this.#upstreamClosed({ code, reason: code === CLOSE.broken ? BROKE_OFF : reason }),
     });
     this.session = openSession(this);
+    agent.prependListener('data', ({ length }: Buffer) => {
+      this.#arrivedBytes += length;
+      this.countMessages();
+    });
+  }
+
+  /** Counts the agent's messages that are not yet calls. They arrive unannounced, so they give way like held calls. */
+  countMessages(): void {
+    const { bodyMemory } = this.context;
+    const bytes = this.agent.isOpen ? this.#arrivedBytes + (this.session.waitingBytes ?? 0) : 0;
+    bodyMemory.release(this.#claim);
+    this.#claim = undefined;
+    if (bytes <= READ_AHEAD_BYTES) return;
+    const claimant = { subject: this.subject, evicted: () => this.close(CLOSE.tryLater, NO_MEMORY) };
+    this.#claim = bodyMemory.count(claimant, 'held', bytes);
   }
 
   /** No further call may start. */
@@ -142,6 +172,7 @@ export class ProxiedSocket implements CallSocket {
     this.session.closed?.();
     this.upstream.close(code, reason);
     this.agent.close(code, reason);
+    this.countMessages();
     for (const call of this.#calls) call.agentClosed();
   }
 

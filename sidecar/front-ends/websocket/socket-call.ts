@@ -5,11 +5,12 @@ import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import type { Endpoint, HttpResponse, Protocol } from '../../protocol/protocol.ts';
 import { PAID } from '../../protocol/route.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
-import type {
-  Dispatcher,
-  OutgoingRequest,
-  ResponseHandler,
-  Transfer,
+import {
+  type Dispatcher,
+  joinParts,
+  type OutgoingRequest,
+  type ResponseHandler,
+  type Transfer,
 } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
 import { IncomingBody } from '../../transport/http1/incoming-body.ts';
@@ -20,7 +21,6 @@ import { messagesOf } from './event-frames.ts';
 import type { SocketPeer } from './socket-peer.ts';
 
 const EVENT_STREAM: Fields = ['content-type', 'text/event-stream'];
-const IN_MEMORY = { askForBody: () => undefined, adjustFlow: () => undefined };
 
 /** The socket of a call. */
 export type CallSocket = {
@@ -71,8 +71,7 @@ export class SocketCall implements Dispatcher, Transfer {
     const { messages, target, upstream } = this.#socket.request;
     const fields = withoutFields(messages.request.fields, ['content-encoding']);
     const request = { ...messages.request, method: 'POST', fields, framing: sent.length, upgrade: undefined };
-    const body = new IncomingBody(request, IN_MEMORY);
-    body.push(sent, true);
+    const body = IncomingBody.of(sent);
     const protocol: Protocol = {
       ...upstream.service.protocol,
       route: () => (endpoint === undefined ? PAID : { kind: 'metered', endpoint }),
@@ -122,7 +121,7 @@ export class SocketCall implements Dispatcher, Transfer {
     this.#allowSilence(headMs);
     this.wasSent = true;
     handler.onSent();
-    this.#listener.send(Array.isArray(body) ? Buffer.concat(body) : Buffer.isBuffer(body) ? body : NO_BYTES);
+    this.#listener.send(body instanceof IncomingBody ? NO_BYTES : joinParts(body));
     return this;
   }
 

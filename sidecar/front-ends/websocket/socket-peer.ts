@@ -22,6 +22,7 @@ export const CLOSE = {
   policy: 1008,
   tooLarge: 1009,
   failed: 1011,
+  tryLater: 1013,
 } as const;
 
 type Role = 'agent' | 'upstream';

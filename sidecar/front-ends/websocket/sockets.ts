@@ -17,7 +17,6 @@ import { TransferError } from '../../transport/http1/transfer-error.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { upstreamFailed } from '../../upstream/upstream-error.ts';
 import { readAnswerHeaders } from '../http/header-pass.ts';
-import { maxHeldBytes } from '../http/held-bodies.ts';
 import { ProxiedRequest } from '../http/proxied-request.ts';
 import type { ProxyContext } from '../http/proxy-context.ts';
 import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http/socket-front-end.ts';
@@ -53,7 +52,7 @@ export class Sockets implements SocketFrontEnd {
   constructor(context: ProxyContext, start: StartExchange) {
     this.#context = context;
     this.#start = start;
-    this.#conversations = new Conversations(context.maxBodyBytes, maxHeldBytes(context.maxBodyBytes));
+    this.#conversations = new Conversations(context.maxBodyBytes, context.bodyMemory);
     this.#ticking = setInterval(() => {
       for (const socket of this.#sockets.values()) socket?.session.tick?.();
     }, 1_000).unref();

@@ -39,6 +39,8 @@ export type TurnHost = {
   toCaller(): ModelCaller;
   /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
   ask(toBody: () => Buffer | Denial): void;
+  /** Reserves the memory to edit a body of this size. False if there is none. */
+  mayCopy(bodyBytes: number): boolean;
   /** Responds with the denial, or destroys the response if it has started. */
   fail(denial: Denial): void;
 };
@@ -63,6 +65,8 @@ export class ModelTurn implements ResponseGuard {
   #settlesConversation = false;
   #firstId: string | undefined;
   #asksLeft = 0;
+  /** What the request said, once it is dropped. */
+  #wantsJson: boolean | undefined;
   /** The answer may be fetched again. */
   #isPolled: boolean;
   /** The number of tool calls in the latest answer. */
@@ -107,7 +111,20 @@ export class ModelTurn implements ResponseGuard {
     this.#facts = facts;
     this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
     this.#isPolled = isBackground;
-    return this.#toBody(body, () => this.#restore(body, facts.previousAnswer ?? facts.conversation));
+    const prepared = this.#toBody(body, () =>
+      this.#restore(body, facts.previousAnswer ?? facts.conversation),
+    );
+    // Its parsed values would stay in memory beside the body.
+    if (prepared === body) this.#document = undefined;
+    return prepared;
+  }
+
+  /** Frees the request. Tool calls are still withheld, but the model is not asked again. */
+  dropBody(): void {
+    this.#wantsJson ??= this.dialect.wantsJson(this.#request);
+    this.#asksLeft = 0;
+    this.#body = undefined;
+    this.#document = undefined;
   }
 
   /** The request after `edit`, without the tools that may not be offered now. */
@@ -152,7 +169,8 @@ export class ModelTurn implements ResponseGuard {
         isNoneLeft &&
         answer.canContinue &&
         this.#asksLeft > 0 &&
-        !this.#context.admissions.isDraining;
+        !this.#context.admissions.isDraining &&
+        this.#host.mayCopy(this.#body?.length ?? 0);
       this.#remember(answer, denied, asksAgain);
       if (asksAgain) this.#askAgain(answer, denied);
       return asksAgain;
@@ -231,9 +249,10 @@ export class ModelTurn implements ResponseGuard {
   ): Withholding {
     // A notice cannot contain brackets.
     const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
-    const notice = this.dialect.wantsJson(this.#request)
-      ? undefined
-      : createNotice(tool, { ...recorded.denial, detail }, recorded.decisionId);
+    const notice =
+      (this.#wantsJson ?? this.dialect.wantsJson(this.#request))
+        ? undefined
+        : createNotice(tool, { ...recorded.denial, detail }, recorded.decisionId);
     this.#denied.push({
       part,
       callsBefore,

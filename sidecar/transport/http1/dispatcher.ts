@@ -11,7 +11,10 @@ export type OutgoingRequest = {
   readonly target: string;
   /** Without the host, connection and framing headers. */
   readonly fields: Fields;
-  /** A body in memory, whole or in parts, and empty if there is none. Or a body that is streamed as it arrives. */
+  /**
+   * A body in memory, whole or in parts, and empty if there is none. Or a body that is streamed as it arrives. The
+   * sender may empty the list of parts when it has the final head of the response.
+   */
   readonly body: Buffer | Buffer[] | IncomingBody;
   /** The timeouts for the head of the response, and between two chunks of its body. */
   readonly headMs: number;
@@ -19,6 +22,12 @@ export type OutgoingRequest = {
   /** The protocol to switch to. The handler must then have `onSwitched`. */
   readonly upgrade?: 'websocket';
 };
+
+/** A body in memory as one buffer. It is copied only if it has several parts. */
+export function joinParts(body: Buffer | Buffer[]): Buffer {
+  if (Buffer.isBuffer(body)) return body;
+  return body.length === 1 && body[0] !== undefined ? body[0] : Buffer.concat(body);
+}
 
 /** A connection to an upstream that has switched protocols. Its receiver must close it. */
 export type Switched = {

@@ -21,8 +21,24 @@ export interface BodySource {
   adjustFlow(): void;
 }
 
+/** Decides when a body may be read into memory. */
+export interface BodyGate {
+  /** Calls `granted` when so many bytes may be read, synchronously if possible. Otherwise it ends the request. */
+  reserve(bytes: number, granted: () => void): void;
+  /** The request no longer keeps the body. */
+  release(): void;
+  /** Keeps the reservation until this work has ended, even if the request ends first. `work` must not reject. */
+  during<T>(work: Promise<T>): Promise<T>;
+}
+
+const IN_MEMORY: BodySource = { askForBody: () => undefined, adjustFlow: () => undefined };
+
 export class IncomingBody {
   readonly framing: RequestHead['framing'];
+  /** Is asked before a watcher with more room than `READ_AHEAD_BYTES` gets more than that, or the end. */
+  gate: BodyGate | undefined;
+  /** Something besides its exchange refers to the body until the response has ended. */
+  isRetained = false;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
   /** The number of leading pieces that were already joined. */
@@ -35,6 +51,15 @@ export class IncomingBody {
   #isComplete = false;
   #isWithheld: boolean;
   #watcher: (() => void) | undefined;
+  #gateState: 'unasked' | 'asked' | 'passed' = 'passed';
+
+  /** A body that is in memory already, and stays there. */
+  static of(bytes: Buffer): IncomingBody {
+    const body = new IncomingBody({ framing: bytes.length, expectation: undefined }, IN_MEMORY);
+    body.isRetained = true;
+    body.push(bytes, true);
+    return body;
+  }
 
   constructor({ framing, expectation }: Pick<RequestHead, 'framing' | 'expectation'>, source: BodySource) {
     this.framing = framing;
@@ -59,7 +84,13 @@ export class IncomingBody {
 
   /** Reading must pause until some bytes are taken. */
   get isFull(): boolean {
-    return !this.#isComplete && this.#waitingBytes > this.#roomBytes;
+    const roomBytes = this.#gateState === 'passed' ? this.#roomBytes : READ_AHEAD_BYTES;
+    return !this.#isComplete && this.#waitingBytes > roomBytes;
+  }
+
+  /** The watcher is not called until the gate lets the body pass. */
+  get isAtGate(): boolean {
+    return this.#gateState === 'asked';
   }
 
   /** Where the next bytes belong, if that is known. Bytes that are read into it are not copied. */
@@ -76,9 +107,9 @@ export class IncomingBody {
     this.#isWithheld = false;
     this.#watcher = watcher;
     this.#roomBytes = roomBytes;
-    if (!this.#isComplete && !this.#hasTaken) this.#whole ??= this.#allocateWhole();
-    this.#source.adjustFlow();
-    watcher();
+    this.#gateState = 'unasked';
+    if (this.gate !== undefined && roomBytes > READ_AHEAD_BYTES) this.#notify();
+    else this.#pass();
   }
 
   /** Removes the watcher. Buffered bytes stay for the next one. */
@@ -124,7 +155,29 @@ export class IncomingBody {
     if (whole === undefined || this.#waitingBytes === 0) this.#list(data, isLast);
     this.#waitingBytes += data.length;
     this.#isComplete = isLast;
-    this.#watcher?.();
+    this.#notify();
+  }
+
+  #notify(): void {
+    const watcher = this.#watcher;
+    if (watcher === undefined || this.#gateState === 'asked') return;
+    // A client that announces a large body and sends little reserves nothing.
+    if (this.#gateState === 'passed' || !(this.#isComplete || this.isFull)) {
+      watcher();
+      return;
+    }
+    const mostBytes = Math.min(this.#roomBytes, this.framing === 'chunked' ? Infinity : this.framing);
+    this.#gateState = 'asked';
+    this.gate?.reserve(this.#isComplete ? this.#waitingBytes : mostBytes, () => {
+      if (watcher === this.#watcher) this.#pass();
+    });
+  }
+
+  #pass(): void {
+    this.#gateState = 'passed';
+    if (!this.#isComplete && !this.#hasTaken) this.#whole ??= this.#allocateWhole();
+    this.#source.adjustFlow();
+    this.#notify();
   }
 
   /** One buffer for a large body that has a length and may be buffered whole. Its pages take memory once written. */

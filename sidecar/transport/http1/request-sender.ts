@@ -58,7 +58,7 @@ export class RequestSender {
     const body = this.#body;
     if (body instanceof IncomingBody) this.#write(body.take(), body.isComplete);
     else if (body.length === 1 && (body[0]?.length ?? 0) <= SLICE_BYTES)
-      this.#write(body[0] ?? NO_BYTES, true);
+      this.#write(body.pop() ?? NO_BYTES, true);
     else this.#writeSlice(body);
   }
 

@@ -27,6 +27,8 @@ import { flushBatch } from './write-batch.ts';
  * which may lose the response.
  */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
+/** A body that declares up to this length is discarded whole. It may be denied only for want of memory. */
+const MAX_DECLARED_BYTES = 32 * 1_024 * 1_024;
 const MAX_DROPPING_MS = 2_000;
 
 /** Added to the announced idle timeout, for a request that is already in transit. */
@@ -222,7 +224,8 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   }
 
   #drop(body: IncomingBody): void {
-    const maxBytesRead = this.socket.bytesRead + MAX_DROPPED_BYTES;
+    const isBounded = body.framing !== 'chunked' && body.framing <= MAX_DECLARED_BYTES;
+    const maxBytesRead = isBounded ? Infinity : this.socket.bytesRead + MAX_DROPPED_BYTES;
     this.deadlineMs = uptimeMs() + MAX_DROPPING_MS;
     body.watch(() => {
       body.take();

@@ -9,6 +9,7 @@ import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import {
   type Dispatcher,
+  joinParts,
   type OutgoingRequest,
   type ResponseHandler,
   sendAfter,
@@ -85,14 +86,14 @@ export class AwsSigner {
       return refused(
         `The call is signed for another region than ${region}: add an upstream for that region.`,
       );
-    const given = { body, bodyHash: await hashBody(body) };
+    const bodyHash = await hashBody(body);
     const { method, target, fields } = request;
     const parts = {
       method,
       host: fieldValue(fields, 'host') ?? '',
       target,
       fields,
-      bodyHash: given.bodyHash,
+      bodyHash,
     };
     const isKept = isForUpstream && !this.#signsAny && parts.host === host;
     const keys = isKept ? () => this.#keysForEdit(parts, scope) : await this.#chooseKeys(parts, scope);
@@ -101,7 +102,7 @@ export class AwsSigner {
       host,
       scope: { region, service, headerNames: scope.headerNames },
       keys,
-      given,
+      given: new WeakMap([[body, bodyHash]]),
       signed: isKept ? parts : undefined,
     });
     return { kind: 'signed', upstream: { ...upstream, dispatcher }, accessKeyId: scope.accessKeyId };
@@ -169,8 +170,8 @@ type Signing = {
   readonly host: string;
   readonly scope: SigningScope;
   readonly keys: KeySource;
-  /** The client's body and its hash, which serves again unless the body is edited. */
-  readonly given: { readonly body: Buffer; readonly bodyHash: string };
+  /** The hash of the client's body, which serves again unless the body is edited. It does not retain the body. */
+  readonly given: WeakMap<Buffer, string>;
   /** The client's request, if its signature is good at this host. That is kept unless what it covers is edited. */
   readonly signed?: SignedParts | undefined;
 };
@@ -204,9 +205,10 @@ class SigningDispatcher implements Dispatcher {
 
   async #sign(request: OutgoingRequest): Promise<OutgoingRequest> {
     const { host, scope, keys, given, signed } = this.#signing;
-    const read = request.body instanceof IncomingBody ? given.body : request.body;
-    const body = Array.isArray(read) ? Buffer.concat(read) : read;
-    const bodyHash = body === given.body ? given.bodyHash : await hashBody(body);
+    if (request.body instanceof IncomingBody) request.body.isRetained = true;
+    const body = request.body instanceof IncomingBody ? request.body.peek() : request.body;
+    const bytes = joinParts(body);
+    const bodyHash = given.get(bytes) ?? (await hashBody(bytes));
     if (signed?.bodyHash === bodyHash && isAsSigned(request, signed, scope)) {
       const authorization = fieldValue(signed.fields, 'authorization') ?? '';
       const fields = [...withoutFields(request.fields, ['authorization']), 'authorization', authorization];

@@ -1,6 +1,8 @@
 // The conversations on open sockets. On a socket an agent sends only what is new, with the id of the last response.
 // Runaway detection, tool rules and cheaper models need the whole history, so the sidecar keeps it in memory.
 
+import type { BodyMemory, Claim, Claimant } from '../../http/body-memory.ts';
+
 /** A conversation up to and including one response. */
 export type KeptConversation = {
   /** The id of that response, as the agent knows it. */
@@ -13,39 +15,35 @@ export type KeptConversation = {
   readonly model: string | undefined;
 };
 
-/** Keeps the latest conversation of each lane. Beyond the total bound, the least recently continued is forgotten. */
+/** Keeps the latest conversation of each lane, until its memory is needed for another body. */
 export class Conversations {
   /** The most bytes of one conversation. */
   readonly maxBytes: number;
-  readonly #maxTotalBytes: number;
+  readonly #memory: BodyMemory;
   /** In slots, which are emptied: the outgrown tables of a map stay in the old generation with all that they held. */
-  readonly #byLane = new Map<object, { kept: KeptConversation | undefined }>();
-  #bytes = 0;
+  readonly #byLane = new Map<object, { kept: KeptConversation | undefined; readonly claim: Claim }>();
 
-  constructor(maxBytes: number, maxTotalBytes: number) {
+  constructor(maxBytes: number, memory: BodyMemory) {
     this.maxBytes = maxBytes;
-    this.#maxTotalBytes = maxTotalBytes;
+    this.#memory = memory;
   }
 
   of(lane: object): KeptConversation | undefined {
     return this.#byLane.get(lane)?.kept;
   }
 
-  keep(lane: object, conversation: KeptConversation): void {
+  keep(lane: object, conversation: KeptConversation, subject: Claimant['subject']): void {
     this.forget(lane);
-    if (conversation.items.length > this.maxBytes) return;
-    this.#byLane.set(lane, { kept: conversation });
-    this.#bytes += conversation.items.length;
-    for (const oldest of this.#byLane.keys()) {
-      if (this.#bytes <= this.#maxTotalBytes) break;
-      this.forget(oldest);
-    }
+    const bytes = conversation.items.length;
+    if (bytes > this.maxBytes) return;
+    const claim = this.#memory.count({ subject, evicted: () => this.forget(lane) }, 'spare', bytes);
+    this.#byLane.set(lane, { kept: conversation, claim });
   }
 
   forget(lane: object): void {
     const slot = this.#byLane.get(lane);
     if (slot === undefined) return;
-    this.#bytes -= slot.kept?.items.length ?? 0;
+    this.#memory.release(slot.claim);
     slot.kept = undefined;
     this.#byLane.delete(lane);
   }

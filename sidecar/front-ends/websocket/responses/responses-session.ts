@@ -71,6 +71,10 @@ export class ResponsesSession implements Session {
     this.#endpoint = changeFacts(route.endpoint, (facts) => ({ ...facts, stream: true }));
   }
 
+  get waitingBytes(): number {
+    return this.#waiting.bytes;
+  }
+
   fromAgent(message: Message): void {
     const event = EventFields.of(message.data);
     const type = event?.text('type') ?? '';
@@ -155,6 +159,7 @@ export class ResponsesSession implements Session {
     if (waiting.events >= MAX_WAITING || waiting.bytes >= socket.context.maxBodyBytes)
       socket.agent.hold(this);
     else socket.agent.release(this);
+    socket.countMessages();
     if (event === undefined) return;
     lane.call = new LaneCall(socket, this.#toCreateEvent(event), {
       sending: () => lane.turns.begin(),
@@ -162,7 +167,8 @@ export class ResponsesSession implements Session {
       deny: (denial) => this.#deny(lane.name, denial),
       ended: (conversation) => {
         lane.call = undefined;
-        if (conversation !== undefined && !socket.isClosing) this.#conversations.keep(lane, conversation);
+        if (conversation !== undefined && !socket.isClosing)
+          this.#conversations.keep(lane, conversation, socket.subject);
         this.#advance(lane);
       },
     });

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
+import { BodyMemory } from '../../../../sidecar/front-ends/http/body-memory.ts';
 import { Conversations } from '../../../../sidecar/front-ends/websocket/responses/conversations.ts';
 import { policyOf } from '../../governed.ts';
 import { PERSON, payments, personAt } from '../../steps/approvals/world.ts';
@@ -109,11 +110,16 @@ describe('on a socket', () => {
 });
 
 describe('the kept conversations', () => {
-  it('stay within their bounds: the least recently continued goes first', () => {
-    const conversations = new Conversations(60, 100);
+  it('stay within their bounds: the largest gives way', async () => {
+    const conversations = new Conversations(60, new BodyMemory(100));
     const lanes = [{}, {}, {}, {}];
-    for (const [at, bytes] of [40, 40, 40, 61].entries())
-      conversations.keep(lanes[at] ?? {}, { id: '', items: Buffer.alloc(bytes), root: 'null', model: '' });
+    for (const [at, bytes] of [50, 40, 40, 61].entries())
+      conversations.keep(
+        lanes[at] ?? {},
+        { id: '', items: Buffer.alloc(bytes), root: 'null', model: '' },
+        () => ({ party: '', user: '', session: '' }),
+      );
+    await Promise.resolve();
     expect(lanes.map((lane) => conversations.of(lane) !== undefined)).toEqual([false, true, true, false]);
   });
 });

@@ -1,0 +1,171 @@
+// One request's part of the memory for bodies (body-memory.ts), from before its body is read until it is released.
+
+import type { Call } from '../../../core/call/call.ts';
+import { subjectOf } from '../../../core/call/subject.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { stopping } from '../../call/denials.ts';
+import { maxDecodedBytes } from '../../protocol/content-encoding.ts';
+import { fieldValue, sizeOf } from '../../transport/http1/fields.ts';
+import { type BodyGate, READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
+import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { Claim, Claimant } from './body-memory.ts';
+import { tooMuchHeld } from './http-denials.ts';
+import type { ProxyContext } from './proxy-context.ts';
+
+/** A body that is read or edited counts this many times: as it came, as parsed values, as edited parts, and as sent. */
+const COPIES = 4;
+
+/** While others wait, a sender gets this many seconds to start, and this many more for all that it has reserved. */
+const STARTING_SECONDS = 2;
+const SENDING_SECONDS = 10;
+
+/** What a request keeps beside the body to send. */
+export type BodyCopies = {
+  /** The size of the decompressed body. */
+  readonly decodedBytes?: number | undefined;
+  /** The size of a body of which parsed values or edited forms are kept. */
+  readonly copiedBytes?: number | undefined;
+};
+
+/** Whoever is responsible for the request now. */
+type ClaimHost = {
+  identify(): Call;
+  /** How long the request may wait for memory. */
+  patienceMs(): number;
+  waited?(ms: number): void;
+  deny(denial: Denial): void;
+};
+
+export class BodyClaim implements BodyGate, Claimant {
+  readonly #context: ProxyContext;
+  readonly #messages: Messages;
+  #host: ClaimHost;
+  #claim: Claim | undefined;
+  #deadline: NodeJS.Timeout | undefined;
+  /** The size that is reserved for a body that is still being read; 0 at other times. */
+  #expectedBytes = 0;
+  #pressedSeconds = 0;
+  #keptBytes = 0;
+  #work: Promise<unknown> | undefined;
+  /** Set while the body is spare. */
+  #drop: (() => void) | undefined;
+
+  /** The claim of this request. If it has one already, `host` takes it over. */
+  static of(context: ProxyContext, messages: Messages, host: ClaimHost): BodyClaim {
+    const { body } = messages;
+    const claim = body.gate instanceof BodyClaim ? body.gate : new BodyClaim(context, messages, host);
+    claim.#host = host;
+    body.gate = claim;
+    return claim;
+  }
+
+  private constructor(context: ProxyContext, messages: Messages, host: ClaimHost) {
+    this.#context = context;
+    this.#messages = messages;
+    this.#host = host;
+  }
+
+  reserve(sentBytes: number, granted: () => void): void {
+    const { bodyMemory, maxBodyBytes, clock } = this.#context;
+    const { request, body } = this.#messages;
+    const encoding = fieldValue(request.fields, 'content-encoding');
+    const bytes = Math.max(sentBytes, encoding ? maxDecodedBytes(sentBytes, maxBodyBytes) : 0);
+    const start = (): void => {
+      this.#expectedBytes = sentBytes;
+      granted();
+    };
+    if (this.mayCopy(bytes)) {
+      start();
+      return;
+    }
+    const sinceMs = clock.nowMs();
+    this.release();
+    this.#deadline = setTimeout(() => this.evicted(), this.#host.patienceMs());
+    this.#claim = bodyMemory.wait(this, COPIES * bytes, Math.max(READ_AHEAD_BYTES, body.waitingBytes), () => {
+      clearTimeout(this.#deadline);
+      this.#host.waited?.(clock.nowMs() - sinceMs);
+      start();
+    });
+  }
+
+  /** Reserves the memory to edit a body of this size. False if there is none now. */
+  mayCopy(bodyBytes: number): boolean {
+    if (bodyBytes <= READ_AHEAD_BYTES) return true;
+    const claim = this.#context.bodyMemory.reserve(this, COPIES * bodyBytes, this.#claim);
+    if (claim === undefined) return false;
+    this.#claim = claim;
+    this.#keptBytes = COPIES * bodyBytes;
+    this.#drop = undefined;
+    return true;
+  }
+
+  /** The body has been read. From now on the request keeps these bytes to send, and their copies. */
+  keep(sentBytes: number, { decodedBytes = 0, copiedBytes = 0 }: BodyCopies): void {
+    this.#keptBytes = Math.max(sentBytes + decodedBytes, COPIES * copiedBytes);
+    this.#count('busy');
+  }
+
+  /** Call this when the request's hold begins or ends. */
+  setHeld(isHeld: boolean): void {
+    this.#count(isHeld ? 'held' : 'busy');
+  }
+
+  /** The answer has begun. The body is released, unless it is still useful: then `drop` may be called later. */
+  answered(drop: (() => void) | undefined): void {
+    if (this.#claim === undefined || this.#messages.body.isRetained) return;
+    if (drop === undefined) this.release();
+    else this.#count('spare');
+    this.#drop = drop;
+  }
+
+  release(): void {
+    this.#expectedBytes = 0;
+    if (this.#claim === undefined) return;
+    clearTimeout(this.#deadline);
+    const [{ bodyMemory }, claim] = [this.#context, this.#claim];
+    if (this.#work === undefined) bodyMemory.release(claim);
+    else void this.#work.then(() => bodyMemory.release(claim));
+    this.#claim = undefined;
+    this.#drop = undefined;
+  }
+
+  during<T>(work: Promise<T>): Promise<T> {
+    this.#work = work;
+    return work.finally(() => {
+      this.#work = undefined;
+    });
+  }
+
+  subject(): ReturnType<Claimant['subject']> {
+    return subjectOf(this.#host.identify());
+  }
+
+  evicted(): void {
+    const drop = this.#drop;
+    const { body, connection } = this.#messages;
+    this.release();
+    if (drop !== undefined) {
+      drop();
+      return;
+    }
+    body.unwatch();
+    this.#host.deny((this.#context.admissions.isDraining ? stopping : tooMuchHeld)(connection.id));
+  }
+
+  pressed(): void {
+    const { body } = this.#messages;
+    if (this.#expectedBytes === 0 || body.isComplete) return;
+    this.#pressedSeconds += 1;
+    const dueBytes = (this.#expectedBytes * (this.#pressedSeconds - STARTING_SECONDS)) / SENDING_SECONDS;
+    if (body.waitingBytes < dueBytes) this.evicted();
+  }
+
+  /** A small body is part of what any open connection takes, unless it is held. */
+  #count(use: 'busy' | 'held' | 'spare'): void {
+    const bytes = this.#keptBytes;
+    this.release();
+    const headBytes = use === 'held' ? sizeOf(this.#messages.request.fields, 32) : 0;
+    if (use === 'held' || bytes > READ_AHEAD_BYTES)
+      this.#claim = this.#context.bodyMemory.count(this, use, bytes + headBytes);
+  }
+}

@@ -1,0 +1,218 @@
+// The one budget for the memory that bodies take in a sidecar. All calls in a sidecar have the same priority, so the
+// caller that uses the least is served first, and the one that uses the most gives way first.
+//
+// Invariant: a claim that waits has no part of the budget, and one that has a part never waits for more. So claims
+// cannot block each other.
+
+import type { FairnessSubject } from '../../../core/call/subject.ts';
+
+const MIB = 2 ** 20;
+
+/**
+ * The budget in a process with this memory limit. The rest is for the process itself, its connections, and bodies that
+ * are not yet collected. Without a limit, Node reports 0 or a huge number.
+ */
+export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number {
+  if (limitBytes === 0 || limitBytes > 2 ** 50) return Math.max(512 * MIB, 8 * maxBodyBytes);
+  return Math.max(16 * MIB, Math.floor((limitBytes - 128 * MIB) * (2 / 3)));
+}
+
+/** The most that one claim counts for. So a body of any allowed size can pass, and small ones pass beside it. */
+const LARGEST_SHARE = 3 / 4;
+
+/** What the claims that wait may have buffered in all, beside the budget. */
+const WAITING_SHARE = 1 / 8;
+
+/**
+ * - busy: the body is being read, decided or sent. It keeps its memory.
+ * - held: its call is held. It gives way to a caller that uses less.
+ * - spare: it is kept in case it is useful. It gives way to any other.
+ */
+type Use = 'busy' | 'held' | 'spare';
+
+export interface Claimant {
+  /** Called only when memory is short. */
+  subject(): FairnessSubject;
+  /** The claim has ended, because its memory is needed or it may not wait. */
+  evicted(): void;
+  /** Called every second while other claims wait. */
+  pressed?(): void;
+}
+
+/** Only `BodyMemory` looks inside. An ended claim is emptied, because the outgrown tables of a set still refer to it. */
+export type Claim = {
+  claimant: Claimant | undefined;
+  subject?: FairnessSubject;
+  use: Use | 'waiting';
+  /** What it has, or what it waits for. */
+  bytes: number;
+  bufferedBytes: number;
+  granted?: (() => void) | undefined;
+};
+
+export class BodyMemory {
+  readonly #maxBytes: number;
+  /** Both oldest first. */
+  readonly #claims = new Set<Claim>();
+  readonly #waiting = new Set<Claim>();
+  #bytes = 0;
+  #isDue = false;
+  #isDraining = false;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Counts bytes that are in memory already. Beyond the budget, claims are evicted before more is read. */
+  count(claimant: Claimant, use: Use, bytes: number): Claim {
+    const claim = { claimant, use, bytes: this.#capped(bytes), bufferedBytes: 0 };
+    this.#take(claim);
+    return claim;
+  }
+
+  /** Reserves bytes that are not yet in memory. Returns undefined unless spare claims can make room for them now. */
+  reserve(claimant: Claimant, bytes: number, instead?: Claim): Claim | undefined {
+    const moreBytes = this.#capped(bytes) - (instead?.bytes ?? 0);
+    if (instead === undefined && this.#waiting.size > 0) return undefined;
+    if (moreBytes > 0 && !this.#evictSpare(moreBytes, instead)) return undefined;
+    this.release(instead);
+    return this.count(claimant, instead?.use === 'held' ? 'held' : 'busy', bytes);
+  }
+
+  /** Like `reserve`, but waits for its turn. It later calls `granted` or is evicted, unless it is released. */
+  wait(claimant: Claimant, bytes: number, bufferedBytes: number, granted: () => void): Claim {
+    const claim: Claim = { claimant, use: 'waiting', bytes: this.#capped(bytes), bufferedBytes, granted };
+    this.#waiting.add(claim);
+    this.#balanceSoon();
+    return claim;
+  }
+
+  /** Ends a claim, unless it has ended. */
+  release(claim: Claim | undefined): void {
+    if (claim === undefined) return;
+    if (this.#claims.delete(claim)) this.#bytes -= claim.bytes;
+    else this.#waiting.delete(claim);
+    claim.claimant = undefined;
+    claim.granted = undefined;
+    this.#balanceSoon();
+  }
+
+  /** Call this every second. */
+  tick(): void {
+    if (this.#waiting.size > 0) for (const { claimant } of [...this.#claims]) claimant?.pressed?.();
+  }
+
+  /** Evicts the claims that wait, because the process is shutting down. Later ones do not wait. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#balanceSoon();
+  }
+
+  #capped(bytes: number): number {
+    return Math.min(bytes, Math.floor(LARGEST_SHARE * this.#maxBytes));
+  }
+
+  #take(claim: Claim): void {
+    this.#claims.add(claim);
+    this.#bytes += claim.bytes;
+    this.#balanceSoon();
+  }
+
+  /** Deferred, because the governor may be waking the very call that must give way. */
+  #balanceSoon(): void {
+    if (this.#isDue || (this.#waiting.size === 0 && this.#bytes <= this.#maxBytes)) return;
+    this.#isDue = true;
+    queueMicrotask(() => {
+      try {
+        this.#balance();
+      } finally {
+        this.#isDue = false;
+      }
+    });
+  }
+
+  #balance(): void {
+    this.#makeRoom(undefined);
+    for (;;) {
+      const next = this.#choose([...this.#waiting], 'least');
+      if (next === undefined) return;
+      if (this.#makeRoom(next)) this.#grant(next);
+      else if (!this.#isDraining && !this.#isCrowded()) return;
+      else this.#evict(this.#choose([...this.#waiting], 'most'));
+    }
+  }
+
+  #isCrowded(): boolean {
+    const bufferedBytes = [...this.#waiting].reduce((sum, claim) => sum + claim.bufferedBytes, 0);
+    return bufferedBytes > WAITING_SHARE * this.#maxBytes;
+  }
+
+  #grant(claim: Claim): void {
+    const { granted } = claim;
+    this.#waiting.delete(claim);
+    claim.use = 'busy';
+    claim.granted = undefined;
+    this.#take(claim);
+    granted?.();
+  }
+
+  /** Evicts spare claims, and then held ones of callers that use more than `next` would. True if it fits. */
+  #makeRoom(next: Claim | undefined): boolean {
+    while (!this.#evictSpare(next?.bytes ?? 0)) {
+      const held = this.#inUse('held');
+      const heaviest = this.#choose(next === undefined ? held : [...held, next], 'most');
+      if (heaviest === next) return false;
+      this.#evict(heaviest);
+    }
+    return next === undefined || this.#waiting.has(next);
+  }
+
+  /** Makes room for these bytes. Evicts nothing and returns false if all spare claims together are too small. */
+  #evictSpare(bytes: number, except?: Claim): boolean {
+    if (this.#bytes + bytes <= this.#maxBytes) return true;
+    const spare = (): Claim[] => this.#inUse('spare').filter((claim) => claim !== except);
+    const mayFit =
+      this.#bytes + bytes - spare().reduce((sum, claim) => sum + claim.bytes, 0) <= this.#maxBytes;
+    while (mayFit && this.#bytes + bytes > this.#maxBytes) this.#evict(this.#choose(spare(), 'most'));
+    return mayFit;
+  }
+
+  #inUse(use: Use): Claim[] {
+    return [...this.#claims].filter((claim) => claim.use === use);
+  }
+
+  #evict(claim: Claim | undefined): void {
+    const claimant = claim?.claimant;
+    this.release(claim);
+    claimant?.evicted();
+  }
+
+  /**
+   * Finds the party that uses the least or the most, then its user, session and claim. Among equals, the oldest is the
+   * least and the newest the most. What a candidate waits for counts as used: for the most, together with the others.
+   */
+  #choose(candidates: readonly Claim[], wanted: 'least' | 'most'): Claim | undefined {
+    const best = (among: readonly Claim[], weigh: (claim: Claim) => number): Claim =>
+      among.reduce((a, b) => (weigh(b) >= weigh(a) === (wanted === 'most') ? b : a));
+    if (candidates.length <= 1) return candidates[0];
+    const wish = (claim: Claim): number => (wanted === 'least' ? claim.bytes : 0);
+    let left = candidates;
+    let rivals = [...new Set([...this.#claims, ...(wanted === 'most' ? candidates : [])])];
+    for (const level of ['party', 'user', 'session'] as const) {
+      const nameOf = (claim: Claim) => subjectOfClaim(claim)?.[level];
+      const sums = new Map<string | undefined, number>();
+      for (const claim of rivals) sums.set(nameOf(claim), (sums.get(nameOf(claim)) ?? 0) + claim.bytes);
+      const name = nameOf(best(left, (claim) => (sums.get(nameOf(claim)) ?? 0) + wish(claim)));
+      left = left.filter((claim) => nameOf(claim) === name);
+      rivals = rivals.filter((claim) => nameOf(claim) === name);
+    }
+    // A session's new request does not push out its own older ones.
+    const waiting = left.filter(({ use }) => use === 'waiting');
+    return best(waiting.length > 0 ? waiting : left, ({ bytes }) => bytes);
+  }
+}
+
+function subjectOfClaim(claim: Claim): FairnessSubject | undefined {
+  if (claim.subject === undefined && claim.claimant !== undefined) claim.subject = claim.claimant.subject();
+  return claim.subject;
+}

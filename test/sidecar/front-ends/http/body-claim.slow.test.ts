@@ -1,0 +1,234 @@
+// The memory for bodies in a whole sidecar. Its budget is the least one, 16 MiB, in which one body of 3 MB is read at a
+// time.
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, request, type ServerResponse } from 'node:http';
+import { connect as connectHttp2 } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { heapBytes } from '../../../core/heap-bytes.ts';
+import { policyOf } from '../../governed.ts';
+import { type Form, HEADERS, noDeletes, STREAMED, start } from '../../steps/model-tools/forms.ts';
+import { until } from '../../until.ts';
+import { CREATE, connect as connectSocket, startWorld } from '../websocket/world.ts';
+import { createRawClients, requestHead, requestOf } from './raw-client.ts';
+import { everyUpstream } from './scripted-upstream.ts';
+
+const MB = 1_000_000;
+const parts = { memoryLimitBytes: 1 };
+const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 100G, period: Total}}';
+const CHAT = STREAMED.chat;
+/** A quarter of this client's timeout is 100 ms. */
+const IMPATIENT = { 'x-stainless-timeout': '0.4' };
+
+const connect = createRawClients();
+
+function bodyOf(bytes: number, { body }: Form = CHAT, more: object = {}): Buffer {
+  return Buffer.from(JSON.stringify({ ...body, ...more, padding: 'x'.repeat(bytes) }));
+}
+
+/** Its upstream keeps no body, and answers only when it is told to. */
+async function startSmall(policies = policyOf([TOKENS])) {
+  const calls: ServerResponse[] = [];
+  const server = createServer((incoming, response) =>
+    incoming.resume().on('end', () => calls.push(response)),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const upstreams = new Map([...everyUpstream({ url }), ['tools', new URL(url)]]);
+  const governed = await start({ policies, parts, settings: { upstreams, grace: 0 } });
+  const call = (at: number) => until(() => calls[at], Boolean) as Promise<ServerResponse>;
+  /** Resolves at the head of the answer. */
+  const send = (body: Buffer, headers: Record<string, string> = {}, path = CHAT.path) => {
+    const sent = request(governed.url + path, {
+      method: 'POST',
+      agent: false,
+      headers: { ...HEADERS, ...headers },
+    });
+    return toAnswer(sent.end(body));
+  };
+  const begin = async (at: number) => {
+    const response = await call(at);
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
+    return response;
+  };
+  const untilOpen = (count: number) => until(() => governed.sidecar.openCalls === count, Boolean);
+  return { ...governed, calls, call, send, begin, untilOpen };
+}
+
+function toAnswer(sent: ReturnType<typeof request>): Promise<{ outcome: string; text: Promise<string> }> {
+  return new Promise((resolve) => {
+    sent.on('error', ({ message }) => resolve({ outcome: message, text: Promise.resolve('') }));
+    sent.on('response', (response) =>
+      resolve({
+        outcome: `${response.statusCode} ${response.headers['flyball-reason'] ?? ''}`.trim(),
+        text: response.toArray().then(String, String),
+      }),
+    );
+  });
+}
+
+/** Bodies that await their answers take 8 of the 16 MiB. */
+async function startFull() {
+  const small = await startSmall();
+  for (const [at, bytes] of [3 * MB, 3 * MB, 2 * MB].entries()) {
+    void small.send(bodyOf(bytes));
+    await small.call(at);
+  }
+  return small;
+}
+
+describe('a body is freed when its answer begins', () => {
+  const STRICT = '{name: strict, unit: USD, budget: {limit: "9000", period: Day}, reserve: Strict}';
+  const CASES: [string, Form, string, object?][] = [
+    ...Object.values(STREAMED).map((form): [string, Form, string] => [form.name, form, policyOf([TOKENS])]),
+    ['with runaway rules', CHAT, policyOf([TOKENS], '  anomaly: {action: Alert}\n')],
+    ['with a cap on trial', CHAT, policyOf([STRICT]), { model: 'deepseek-chat', max_completion_tokens: 9 }],
+    ['of a plain tool', { ...CHAT, path: '/upstream/tools/save' }, noDeletes()],
+  ];
+
+  it.each(CASES)('%s', async (_, form, policies, more) => {
+    const { send, begin } = await startSmall(policies);
+    const body = bodyOf(2 * MB, form, more);
+    const open = async (at: number) => (await Promise.all([send(body, {}, form.path), begin(at)]))[0].outcome;
+    await open(0);
+    const before = heapBytes();
+    for (let at = 1; at <= 10; at++) expect(await open(at)).toBe('200');
+    await until(heapBytes, (bytes) => bytes - before < 8 * MB);
+  });
+});
+
+describe('without room', () => {
+  it('a request waits until an answer begins, and a small one passes meanwhile', async () => {
+    const { send, begin, call, calls, untilOpen } = await startFull();
+    const waiting = send(bodyOf(3 * MB));
+    await untilOpen(4);
+    const [small] = await Promise.all([send(bodyOf(100)), begin(3)]);
+    expect([small.outcome, calls.length]).toEqual(['200', 4]);
+    await Promise.all([begin(0), begin(1)]);
+    (await call(4)).end();
+    expect((await waiting).outcome).toBe('200');
+  });
+
+  const noise = Array.from({ length: 1_000 }, (_, at) => createHash('sha256').update(`${at}`).digest('hex'));
+  it.each<[string, Buffer, Record<string, string>, string?]>([
+    ['with a length', bodyOf(3 * MB), {}],
+    ['in chunks, whatever its size', bodyOf(MB / 2), { 'transfer-encoding': 'chunked' }],
+    ['that is compressed', gzipSync(bodyOf(0, CHAT, { noise })), { 'content-encoding': 'gzip' }],
+  ])('a body %s is denied at its deadline', async (_, body, headers) => {
+    const { send, calls } = await startFull();
+    const { outcome, text } = await send(body, { ...headers, ...IMPATIENT });
+    expect([outcome, calls.length]).toEqual(['503 TOO_MUCH_HELD', 3]);
+    expect(await text).toContain('give the sidecar more memory');
+  });
+
+  it('a client that sends its whole body before it reads gets the denial, and no reset', async () => {
+    const client = connect((await startFull()).sidecar.port, { staysOpen: true });
+    await client.send(requestOf(`POST ${CHAT.path}`, bodyOf(20 * MB), ['x-stainless-timeout: 0.4']));
+    expect((await client.answer()).status).toBe(503);
+    client.socket.end();
+    expect(await client.closed).toBe(false);
+  });
+
+  it('a body over HTTP/2 is denied too', async () => {
+    const session = connectHttp2((await startFull()).url);
+    onTestFinished(() => session.destroy());
+    const stream = session.request({ ':method': 'POST', ':path': CHAT.path, ...IMPATIENT });
+    const [headers] = await once(stream.on('error', () => undefined).end(bodyOf(3 * MB)), 'response');
+    expect(headers['flyball-reason']).toBe('TOO_MUCH_HELD');
+  });
+
+  it('a request that waits is denied at shutdown', async () => {
+    const { send, sidecar, untilOpen } = await startFull();
+    const waiting = send(bodyOf(3 * MB));
+    await untilOpen(4);
+    // Its body has reached the gate when a later one has been denied there.
+    await send(bodyOf(3 * MB), IMPATIENT);
+    void sidecar.close();
+    expect((await waiting).outcome).toBe('503 SHUTTING_DOWN');
+  });
+
+  it('held requests give way to a caller that has less', async () => {
+    const slot = '{name: slot, per: [user], unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
+    const { send, call, metrics } = await startSmall(policyOf([slot]));
+    const bob = { 'flyball-user': 'bob', 'x-stainless-timeout': '600' };
+    void send(bodyOf(0), bob);
+    await call(0);
+    const flood = Array.from({ length: 5 }, () => send(bodyOf(2 * MB), bob));
+    await until(metrics, (all) => all.includes('flyball_held_calls 5\n'));
+    void send(bodyOf(2 * MB), { 'flyball-user': 'ann' });
+    await call(1);
+    expect((await Promise.race(flood)).outcome).toBe('503 TOO_MUCH_HELD');
+  });
+
+  it('a WebSocket whose message does not fit is closed', async () => {
+    const world = await startWorld({ parts });
+    const [first, second] = [await connectSocket(world), await connectSocket(world)];
+    for (const { socket } of [first, second])
+      socket.send(JSON.stringify(CREATE).padEnd(9 * MB), { fin: false });
+    expect(await Promise.race([first.closed, second.closed])).toEqual([
+      1013,
+      expect.stringContaining('memory'),
+    ]);
+  });
+});
+
+describe('a sender that stalls', () => {
+  const head = requestHead(`POST ${CHAT.path}`, [`Content-Length: ${3 * MB}`]);
+
+  it('reserves nothing with its head', async () => {
+    const { send, begin, sidecar, untilOpen } = await startSmall();
+    await connect(sidecar.port).send(`${head}{`);
+    await untilOpen(1);
+    const [answer] = await Promise.all([send(bodyOf(3 * MB), IMPATIENT), begin(0)]);
+    expect(answer.outcome).toBe('200');
+  });
+
+  it('loses its reservation to a request that waits', { timeout: 30_000 }, async () => {
+    const { sidecar } = await startSmall();
+    const clients = [connect(sidecar.port), connect(sidecar.port)];
+    for (const client of clients) void client.send(head.padEnd(100_000));
+    await Promise.race(clients.map((client) => client.until('flyball-reason: TOO_MUCH_HELD')));
+  });
+});
+
+describe('under tool rules', () => {
+  const toolCall = {
+    index: 0,
+    id: 'c',
+    type: 'function',
+    function: { name: 'delete_file', arguments: '{"§":1}' },
+  };
+  const choice = {
+    index: 0,
+    delta: { role: 'assistant', tool_calls: [toolCall] },
+    finish_reason: 'tool_calls',
+  };
+  const DELETE = `data: ${JSON.stringify({ id: 'a', choices: [choice] })}\n\ndata: [DONE]\n\n`;
+
+  it('a large body is kept for a follow-up', async () => {
+    const { send, begin, call } = await startSmall(noDeletes());
+    void send(bodyOf(3 * MB));
+    (await begin(0)).end(DELETE);
+    expect(Number((await call(1)).req.headers['content-length'])).toBeGreaterThan(3 * MB);
+  });
+
+  it.each([
+    ['with a notice', {}, true],
+    ['without one if JSON is wanted', { response_format: { type: 'json_object' } }, false],
+  ])('kept bodies give way to new ones, and calls are then withheld %s', async (_, more, hasNotice) => {
+    const { send, begin, call, calls } = await startSmall(noDeletes());
+    const open = async (at: number, bytes: number) =>
+      (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];
+    const largest = await open(0, 3 * MB);
+    const before = heapBytes();
+    for (let at = 1; at <= 16; at++) expect((await open(at, 2 * MB)).outcome).toBe('200');
+    await until(heapBytes, (bytes) => bytes - before < 16 * MB);
+    (await call(0)).end(DELETE);
+    const text = await largest.text;
+    expect([text.includes('§'), text.includes('was not run'), calls.length]).toEqual([false, hasNotice, 17]);
+  });
+});

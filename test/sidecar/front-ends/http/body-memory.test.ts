@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { BodyMemory, budgetBytesOf, type Claim } from '../../../../sidecar/front-ends/http/body-memory.ts';
+
+const MIB = 2 ** 20;
+
+/** A budget of 16 bytes. A claim is written as its use and a blank, then party, user, session and bytes. */
+function createMemory() {
+  const memory = new BodyMemory(16);
+  const claims: Claim[] = [];
+  const events: string[] = [];
+  const claimantOf = (party: string, user: string, session: string, at = claims.length) => ({
+    subject: () => ({ party, user, session }),
+    evicted: () => events.push(`evicted ${at}`),
+  });
+  const add = (text: string, bufferedBytes = 0): void => {
+    const [use, [party = '', user = '', session = '', ...digits] = ''] = text.split(' ');
+    const [at, bytes, claimant] = [claims.length, Number(digits.join('')), claimantOf(party, user, session)];
+    if (use === 'busy' || use === 'held' || use === 'spare') claims.push(memory.count(claimant, use, bytes));
+    else claims.push(memory.wait(claimant, bytes, bufferedBytes, () => events.push(`granted ${at}`)));
+  };
+  const settled = async (): Promise<string[]> => {
+    await Promise.resolve();
+    return events.splice(0);
+  };
+  return { memory, claims, add, settled, claimantOf };
+}
+
+describe('in a budget of 16 bytes', () => {
+  it.each<[string, string, string]>([
+    ['nobody gives way at the bound', 'held aus8, held aus8', ''],
+    ['the newest of equal held requests gives way', 'held aus6, held aus6, held aus6', 'evicted 2'],
+    [
+      'the party with the most does, however many users it names',
+      'held aus5, held avs5, held bus7',
+      'evicted 1',
+    ],
+    ['within it the user, then the session', 'held aus3, held aus3, held aut5, held avs7', 'evicted 1'],
+    ['as many do as it takes', 'held aus9, held bus10, held cus8', 'evicted 1, evicted 0'],
+    ['a body that is being sent never does', 'busy aus12, busy bus12', ''],
+    ['a spare body goes before a held one', 'held aus10, spare bus3, held cus4', 'evicted 1'],
+    ['spare bodies make room for a new one', 'spare aus8, spare bus7, wait cus9', 'evicted 0, granted 2'],
+    ['but not in vain', 'busy aus9, spare bus3, wait cus8', ''],
+    [
+      'a held request gives way to a caller with less',
+      'held aus7, held aus7, wait bus4',
+      'evicted 1, granted 2',
+    ],
+    ['but not to one with more', 'held aus7, busy bus6, wait bus4', ''],
+    ['nor to its own session', 'held aus7, held aus7, wait aus4', ''],
+    ['the caller with the least goes first', 'busy aus8, wait aus5, wait bus8', 'granted 2'],
+    ['among equals the oldest', 'wait aus9, wait bus9', 'granted 0'],
+    ['a small body passes a large one that waits', 'busy aus10, wait bus12, wait cus3', 'granted 2'],
+    [
+      'a body above the budget passes, and a small one beside it',
+      'wait aus99, wait bus4',
+      'granted 1, granted 0',
+    ],
+  ])('%s', async (_, given, expected) => {
+    const { add, settled } = createMemory();
+    for (const claim of given.split(', ')) add(claim);
+    expect((await settled()).join(', ')).toBe(expected);
+  });
+
+  it('a claim that has ended counts no more, however often that is said', async () => {
+    const { memory, claims, add, settled } = createMemory();
+    for (const claim of ['busy aus9', 'wait bus9', 'wait cus9']) add(claim);
+    expect(await settled()).toEqual([]);
+    memory.release(claims[0]);
+    memory.release(claims[0]);
+    expect(await settled()).toEqual(['granted 1']);
+  });
+
+  it('a claim grows at the cost of spare ones only, and a new one does not pass those that wait', async () => {
+    const { memory, claims, add, settled, claimantOf } = createMemory();
+    for (const claim of ['spare aus3', 'spare bus4', 'held cus7']) add(claim);
+    const claimant = claimantOf('a', 'u', 's');
+    expect(memory.reserve(claimant, 10, claims[0])).toBeUndefined();
+    expect(memory.reserve(claimant, 8, claims[0])).toBeDefined();
+    expect(await settled()).toEqual(['evicted 1']);
+    add('wait dus12');
+    expect(memory.reserve(claimant, 1)).toBeUndefined();
+  });
+
+  it('what those that wait have buffered is bounded too, at the cost of the caller with the most', async () => {
+    const { add, settled } = createMemory();
+    add('busy aus12');
+    for (const claim of ['wait bus5', 'wait bus5', 'wait cus6']) add(claim, 1);
+    expect(await settled()).toEqual(['evicted 2']);
+  });
+
+  it('nothing waits at shutdown', async () => {
+    const { memory, add, settled } = createMemory();
+    for (const claim of ['busy aus12', 'wait bus5']) add(claim);
+    memory.drain();
+    expect(await settled()).toEqual(['evicted 1']);
+    add('wait cus5');
+    expect(await settled()).toEqual(['evicted 2']);
+  });
+});
+
+it.each([
+  [512 * MIB, 32, 256],
+  [512 * MIB, 1_024, 256],
+  [2_048 * MIB, 32, 1_280],
+  [100 * MIB, 32, 16],
+  [0, 32, 512],
+  [2 ** 64, 128, 1_024],
+])('with a limit of %d bytes and --max-body of %d MiB, the budget is %d MiB', (limit, maxBody, budget) => {
+  expect(budgetBytesOf(limit, maxBody * MIB)).toBe(budget * MIB);
+});
