@@ -117,7 +117,7 @@ export class RunawayRules {
     const isCertain = score >= NOTE_AT;
     if (!isCertain && (doubts === 0 || doubts % DOUBT_EVERY !== 0)) return undefined;
     const calls = isCertain ? conversation.calls : doubts;
-    const act = score < HOLD_AT ? 'note' : score >= STOP_AT && mayStop ? 'stop' : 'hold';
+    const act = actFor(score, mayStop);
     if (act === 'hold') conversation.isNotified = true;
     if (act === 'stop') conversation.resetCounts();
     const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
@@ -157,4 +157,9 @@ export class RunawayRules {
     const forMs = untilMs - nowMs;
     return { rule: 'explosion', act: 'hold', subject, isFirst: !isNotified, forMs, agents, isNested };
   }
+}
+
+function actFor(score: number, mayStop: boolean): 'note' | 'hold' | 'stop' {
+  if (score < HOLD_AT) return 'note';
+  return score >= STOP_AT && mayStop ? 'stop' : 'hold';
 }
