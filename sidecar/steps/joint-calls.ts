@@ -63,11 +63,16 @@ function plan(governor: Governor, calls: readonly PendingCall[]): Objection | un
     if (pending.request.whyAlsoPlain) pending.request = withoutCharged(pending.request, buckets, demands);
     addDemands(demands, pending, buckets);
   }
-  // An adaptive limit that has shrunk grows back, so waiting helps there.
-  const excess = [...demands.values()].find(
-    ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity && !isAdded(rule.limit),
-  );
+  const excess = [...demands.values()].find(neverFits);
   return excess && { kind: 'deny', call: excess.call, denial: denyTooMany(excess) };
+}
+
+function neverFits({ rule, call, units }: JointDemand): boolean {
+  // An adaptive limit that has shrunk grows back, so waiting helps there.
+  if (units <= rule.shape.capacity || isAdded(rule.limit)) return false;
+  // One call's estimate is cut to the capacity. Those of several calls fit only if the later calls can be held.
+  const isOfSeveral = units > (call.request.cost[chargeAtOf(rule)] ?? 0);
+  return COUNTED.has(rule.unit) || (rule.unit === 'ComputeSeconds' && isOfSeveral && rule.maxWaitMs === 0);
 }
 
 /** A denial whose wait is also enough for the calls after the denied one, if that is longer. */

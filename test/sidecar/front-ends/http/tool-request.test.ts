@@ -579,6 +579,15 @@ describe('where the server has not answered in MCP yet', () => {
     expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
     expect(String(denied.body)).toMatch(/at most 1 fit in one call, requested 2.*one at a time/);
   });
+
+  it('a batch whose estimated time exceeds a burst is denied like that, but one call passes', async () => {
+    const time =
+      '{name: time, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
+    await start(policyOf([time]), '/rpc');
+    const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
+    expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
+    expect(String((await send('', toolCall('search'), SESSION)).body)).toBe(DONE);
+  });
 });
 
 describe('a plain HTTP tool', () => {
