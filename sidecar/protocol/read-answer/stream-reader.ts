@@ -1,6 +1,7 @@
 // Reads an event stream while it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../core/call/usage.ts';
+import { latin1Of } from '../../transport/http1/latin1.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { spaceEnd, startsWith } from '../json/json-tokens.ts';
 import type { KeySearch } from '../json/key-search.ts';
@@ -119,7 +120,7 @@ export class StreamReader implements UsageReader {
     if (events.from < 0 && isBareError(chunk)) this.close('failed');
     events.push(chunk);
     // A pattern has no bound of its own on the length of an event.
-    const piece = this.shape.texts && chunk.length <= MAX_EVENT_BYTES ? chunk.toString('latin1') : '';
+    const piece = this.shape.texts && chunk.length <= MAX_EVENT_BYTES ? latin1Of(chunk) : '';
     for (this.countTexts(piece); events.next(); this.countTexts(piece)) this.readEvent();
     return filter === undefined ? chunk : filter.take(events, chunk);
   }
@@ -168,7 +169,7 @@ export class StreamReader implements UsageReader {
     const { report, repeatsText, event } = this.shape;
     // The repeated response contains the client's tools and metadata, in which the key may occur again.
     const hasReport = repeatsText
-      ? report.findLast(bytes, start, end) >= 0
+      ? report.find(bytes, start, end) >= 0
       : hasObject(report, bytes, start, end);
     const hasText = !(hasReport && repeatsText) && this.output.addEvent(bytes, start, end);
     if (hasText && !hasReport && this.hadText) return false;

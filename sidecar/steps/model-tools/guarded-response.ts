@@ -5,6 +5,7 @@ import { type Coding, decodeAnswer, toCoding } from '../../protocol/content-enco
 import { type ToolDialect, UnreadableAnswer } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
+import { latin1Of } from '../../transport/http1/latin1.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
 
@@ -163,7 +164,7 @@ export class GuardedResponse implements ResponseWriter {
   /** Filters this data, and returns what can go to the agent. */
   #toOutput(data: Buffer): Buffer {
     const filter = this.#filter;
-    const piece = data.toString('latin1');
+    const piece = latin1Of(data);
     if (this.#unsent !== undefined) this.#unsent += piece;
     if (filter.pass(piece)) {
       this.#unsent &&= '';

@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
+import { latin1Of } from './latin1.ts';
 import { flushBatch, writeInBatch } from './write-batch.ts';
 
 /** Up to this size, copying into one string is cheaper than writing several parts. */
@@ -39,7 +40,7 @@ export class MessageWriter {
     const after = isChunk ? `\r\n${ending}` : ending;
     this.#unsentHead = '';
     if (data.length <= MAX_COPIED_BYTES) {
-      writeInBatch(socket, before + data.toString('latin1') + after, written);
+      writeInBatch(socket, before + latin1Of(data) + after, written);
       return;
     }
     flushBatch();

@@ -1,0 +1,19 @@
+// The bytes of a piece of a body as text. The writer, the usage reader and the tool rules ask for it one after another.
+
+import { NO_BYTES } from './body-piece.ts';
+
+/** The size of one read. A larger piece is not kept. */
+const MAX_KEPT_BYTES = 64 * 1_024;
+
+let lastPiece = NO_BYTES;
+let lastText = '';
+
+/** One character for each byte. A piece must not change after it was passed here. */
+export function latin1Of(piece: Buffer): string {
+  if (piece === lastPiece) return lastText;
+  const text = piece.toString('latin1');
+  if (piece.length > MAX_KEPT_BYTES) return text;
+  lastPiece = piece;
+  lastText = text;
+  return text;
+}
