@@ -1,10 +1,13 @@
 // Frees the buffers of large bodies while that is cheap.
 //
 // V8 collects the young generation when objects fill it, but a Buffer's bytes are outside the heap. Large bodies create
-// few objects, so their buffers pile up until 64 MiB trigger a full collection. That takes 10 to 30 ms; a young
-// collection takes a third of a millisecond.
+// few objects, so their buffers pile up until they trigger a full collection, at about 16 MiB in a small heap. That
+// takes 10 to 30 ms; a young collection takes a third of a millisecond.
 
-/** The bytes that may pile up, not counting copies. A lower value would promote bodies that are still in transit. */
+/**
+ * The bytes that may pile up, not counting copies. A lower value would promote bodies that are still in transit. With
+ * twice as much, the pile and those bodies trigger full collections.
+ */
 const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 
 /** Smaller buffers come with enough objects to trigger collections by themselves. */

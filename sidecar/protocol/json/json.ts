@@ -6,8 +6,8 @@ export { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** A number that a double may not hold, such as the id of a message. */
-const LONG_NUMBER = /[:,[]\s*-?\d{16}/;
+/** A number that a double may not hold, such as the id of a message. Spelled-out digits let a search skip ahead. */
+const LONG_NUMBER = /\d\d\d\d\d\d\d\d\d{8}(?<=[:,[]\s*-?\d{16})/;
 
 /** A number that `JSON.stringify` writes as this text. */
 export type RawNumber = { readonly rawJSON: string };

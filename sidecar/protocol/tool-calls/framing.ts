@@ -79,7 +79,7 @@ const JSON_LINES: EventFraming = {
 
 /** A line end and an empty line. A CR after CRLF waits for its LF. */
 const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
-const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
+const DATA_FIELD = /^(?:\xef\xbb\xbf)?data:/;
 
 /** WHATWG HTML, "server-sent events". */
 class EventStream implements EventFraming {
@@ -113,8 +113,11 @@ class EventStream implements EventFraming {
 
   dataOf(frame: string): string {
     let data = '';
-    for (let line = DATA_LINE.exec(frame); line !== null; line = DATA_LINE.exec(frame))
-      data = data === '' ? (line[1] ?? '') : `${data}\n${line[1]}`;
+    // A search for one character is far faster than a pattern, and an event may have 60 KB.
+    for (const line of frame.split(frame.includes('\r') ? /[\r\n]/ : '\n')) {
+      const field = DATA_FIELD.exec(line)?.[0];
+      if (field !== undefined) data += (data === '' ? '' : '\n') + line.slice(field.length);
+    }
     return data;
   }
 
