@@ -12,8 +12,9 @@ export type ItemStart = RunStart & { readonly valuesBefore: number };
 /** A run that was recognized, or one new item. */
 type Piece = PlacedRun & { readonly isKnown: boolean };
 
-/** Later items are read anew each time. */
+/** Later items are read anew each time. So the list takes about as much memory as its document, at most. */
 const MAX_ITEMS = 10_000;
+const DOCUMENT_BYTES_PER_ITEM = 128;
 /** More white space between two items ends a run. */
 const MAX_GAP_BYTES = 256;
 
@@ -25,21 +26,23 @@ export class ItemList {
   readonly #finder: RunFinder;
   /** Pieces with nothing but commas between them. */
   readonly #rows: { readonly place: RunStart; readonly pieces: Piece[] }[] = [];
+  readonly #maxItems: number;
   #valuesAfter = -1;
   #end = 0;
 
-  constructor(finder: RunFinder) {
+  constructor(finder: RunFinder, documentBytes: number) {
+    this.#maxItems = Math.min(MAX_ITEMS, documentBytes / DOCUMENT_BYTES_PER_ITEM);
     this.#finder = finder;
   }
 
   get isFull(): boolean {
-    return this.items.size >= MAX_ITEMS;
+    return this.items.size >= this.#maxItems;
   }
 
   /** Adds the known run that starts here, if there is one. */
   recognize(place: ItemStart): Run | undefined {
     const run = this.#finder.find(place);
-    if (run === undefined) return undefined;
+    if (run === undefined || this.items.size + run.items.length > this.#maxItems + 1) return undefined;
     this.runs.push({ start: place.start, run });
     this.#addPiece(place, run, true);
     return run;

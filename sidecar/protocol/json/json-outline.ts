@@ -26,6 +26,9 @@ const MIN_OUTLINED_BYTES = 256 * 1_024;
 /** Recognizing would save smaller documents less than their outline costs. */
 const MIN_RECOGNIZED_BYTES = 32 * 1_024;
 
+/** A new string of this size is listed too, so that a scan need not look for its end again. */
+const MIN_LISTED_BYTES = 1_024;
+
 const NO_PARTS: Item['parts'] = [];
 
 const SPACE = 0x20;
@@ -73,7 +76,7 @@ export function scanAgain(bytes: Buffer): JsonScan {
 
 /** Builds the outline of any bytes. Accepts the same grammar as `JsonScan`. */
 export function outlineOf(bytes: Buffer, stepBytes = STEP_BYTES, finder?: RunFinder): Steps<JsonOutline> {
-  return new Outliner(bytes, stepBytes, finder && new ItemList(finder)).read();
+  return new Outliner(bytes, stepBytes, finder && new ItemList(finder, bytes.length)).read();
 }
 
 type Expected = 'value' | 'first item' | 'key' | 'first key' | 'colon' | 'comma' | 'nothing';
@@ -129,6 +132,8 @@ class Outliner {
       if (this.#item === undefined && this.#takeKnownRun()) return false;
       const end = tokenEnd(window, this.#pos);
       if (end >= window.length) return this.#pos === first;
+      if (end - this.#pos >= MIN_LISTED_BYTES && window[this.#pos] === QUOTE)
+        this.#parts.set(this.#pos, { end, values: 1, isTooDeep: false });
       this.#take(end);
     }
     return false;

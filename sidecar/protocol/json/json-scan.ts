@@ -350,7 +350,8 @@ export class JsonScan {
   }
 
   private stringEnd(pos: number): number {
-    const quote = stringEnd(this.bytes, pos + 1, this.end);
+    const end = this.partAt(pos)?.end ?? MALFORMED;
+    const quote = end === MALFORMED ? stringEnd(this.bytes, pos + 1, this.end) : end - 1;
     this.visitor?.string(pos + 1, quote);
     return quote + 1;
   }

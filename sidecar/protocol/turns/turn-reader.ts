@@ -9,7 +9,7 @@ import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { fingerprintOf } from './fingerprint.ts';
-import { History, MAX_FIRST_ITEMS } from './history.ts';
+import { History, isOfAnswer, MAX_FIRST_ITEMS } from './history.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** The most pieces that are read for the last turn. */
@@ -73,8 +73,9 @@ function* lastTurn(history: History): Steps<{ answer: ConversationPiece[]; added
   const answer: ConversationPiece[] = [];
   const added: ConversationPiece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
+    if (answer.length > 0 && history.isOfAgentAt(at)) break;
     const pieces = yield* history.piecesAt(at);
-    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
+    const isAnswer = pieces.some(isOfAnswer);
     if (!isAnswer && answer.length > 0) break;
     if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
       return { answer: [], added: [] };

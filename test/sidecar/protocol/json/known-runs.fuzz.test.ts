@@ -21,6 +21,8 @@ const APIS = [
   { endpoint: ENDPOINTS.generate, history: 'contents', system: 'systemInstruction' },
 ];
 
+/** A request may have an item for every 128 bytes. */
+const PADDING = 'x'.repeat(2_000);
 const NOTICE = `[The tool x was not run. (flyball ${'0'.repeat(24)})]`;
 const RUNTIME = 'Runtime: agent=main | session=a | sessionId=b | host=c';
 const WITHHELD: WithheldCalls = {
@@ -31,7 +33,7 @@ const WITHHELD: WithheldCalls = {
 
 /** Some are longer than a step. */
 const longText = fc
-  .tuple(text, fc.constantFrom(1, 5, 20, 20, 20, 600), fc.constantFrom('', '', NOTICE, RUNTIME))
+  .tuple(text, fc.constantFrom(1, 5, 20, 20, 100, 600), fc.constantFrom('', '', NOTICE, RUNTIME))
   .map(([unit, times, end]) => unit.repeat(times) + end);
 const anyTool = fc.oneof(
   tool,
@@ -78,7 +80,7 @@ function* requestsOf({ api, order, indent, system, tools, turns }: Conversation)
       [api.history, marked],
       [api.system, system],
       ['tools', tools.toSpliced(droppedTool, 1)],
-      ['max_tokens', 100],
+      ['padding', PADDING],
     ];
     const request = JSON.stringify(Object.fromEntries(order.map((at) => fields[at] ?? [])), null, indent);
     if (damage !== null) {
@@ -128,6 +130,6 @@ describe('with known runs', () => {
         foundBytes += known.foundBytes;
       }),
     );
-    expect(foundBytes / bytes).toBeGreaterThan(0.25);
+    expect(foundBytes / bytes).toBeGreaterThan(0.4);
   });
 });

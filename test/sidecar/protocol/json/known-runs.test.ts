@@ -89,6 +89,12 @@ describe('known runs', () => {
     expect(read(known, { messages: history(10, 'b') }).foundBytes).toBe(0);
   });
 
+  it('list no more items than the size of the request pays for', () => {
+    const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
+    const scan = atOnce(scanOf(body, () => new KnownRuns().within('')));
+    expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
+  });
+
   it('are not looked for in a small request', () => {
     const scan = atOnce(
       scanOf(Buffer.from(JSON.stringify({ messages: history(6) })), () => expect.unreachable()),
