@@ -24,7 +24,7 @@ export const STEP_BYTES = 16 * 1_024;
 const MIN_OUTLINED_BYTES = 256 * 1_024;
 
 /** Recognizing would save smaller documents less than their outline costs. */
-const MIN_RECOGNIZED_BYTES = 32 * 1_024;
+const MIN_RECOGNIZED_BYTES = 64 * 1_024;
 
 /** A new string of this size is listed too, so that a scan need not look for its end again. */
 const MIN_LISTED_BYTES = 1_024;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../../runtime/slices.ts';
 import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
-import { scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
+import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
 
 const ITEM_BYTES = 5_000;
@@ -12,10 +12,10 @@ const history = (length: number, name = '') => Array.from({ length }, (_, at) =>
 function read(known: KnownRuns, request: object | Buffer, scope = 'a') {
   const body = Buffer.isBuffer(request) ? request : Buffer.from(JSON.stringify(request));
   const before = known.foundBytes;
-  const scan = atOnce(scanOf(body, () => known.within(scope)));
+  const scan = atOnce(scanOf(body, () => known.within(scope), 0));
   const foundBytes = known.foundBytes - before;
   const newItems = Math.round((body.length - foundBytes) / ITEM_BYTES);
-  return { foundBytes, newItems, runs: scan.outline?.runs.length, parsed: atOnce(parseInSteps(scan)) };
+  return { foundBytes, newItems, runs: runsOf(body).length, parsed: atOnce(parseInSteps(scan)) };
 }
 
 function grown(length: number): KnownRuns {
@@ -31,7 +31,7 @@ describe('known runs', () => {
       read(known, { messages: history(at + 8), system: history(2, 's') }),
     );
     expect(new Set(turns.slice(1).map(({ newItems }) => newItems))).toEqual(new Set([1]));
-    expect(Math.max(...turns.map(({ runs = 0 }) => runs))).toBeLessThanOrEqual(8);
+    expect(Math.max(...turns.map(({ runs }) => runs))).toBeLessThanOrEqual(8);
   });
 
   it('follow cache marks that move', () => {
@@ -91,13 +91,13 @@ describe('known runs', () => {
 
   it('list no more items than the size of the request pays for', () => {
     const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
-    const scan = atOnce(scanOf(body, () => new KnownRuns().within('')));
+    const scan = atOnce(scanOf(body, () => new KnownRuns().within(''), 0));
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
   });
 
   it('are not looked for in a small request', () => {
     const scan = atOnce(
-      scanOf(Buffer.from(JSON.stringify({ messages: history(6) })), () => expect.unreachable()),
+      scanOf(Buffer.from(JSON.stringify({ messages: history(12) })), () => expect.unreachable()),
     );
     expect(scan.outline).toBeUndefined();
   });
