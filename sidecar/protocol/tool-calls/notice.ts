@@ -34,6 +34,11 @@ function notRun(tool: string): string {
   return `The tool ${toPlainName(tool)} was not run:`;
 }
 
+/** Makes the notices of one denial equal, however often it is repeated. */
+export function withoutNoticeIds(text: string): string {
+  return text.replace(NOTICE, (notice) => notice.slice(0, notice.lastIndexOf('(')));
+}
+
 export function hasNotice(text: string): boolean {
   return text.search(NOTICE) >= 0;
 }

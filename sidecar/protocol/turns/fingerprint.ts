@@ -46,18 +46,18 @@ const NOISE = [CLOCKS, SCRIPTS, REQUEST_IDS, RANDOM];
 /** Whatever has an id's label, and paths, addresses and words with digits. Amounts and small numbers remain. */
 const IDS = anyOf(
   'gi',
-  /\d(?<=(?:id|ref|reference|line|column|position|port|job|run|build|retry.after)\W{1,4}\d|[#[]\d)\d*/,
+  /\d(?<=(?:id|ref|reference|line|column|position|port|job|run|build|retry.after)\W{1,4}\d|[#[]\d)[\w-]*/,
   /[ _"](?:id|ref|reference)[:="\\][:="\\ ]{0,4}[\w-]+/,
   /(?<![\w./\\@:-])(?=[\w:-]*(?:\d|[./\\@]\w))(?![\d./]+(?:%| of | [a-z]+(?:s|ing)\b)|\d{1,3}(?:[./]\d+)?(?![./:-]?\w))[\w./\\@:-]+/,
 );
 
-/** How frameworks, shells, HTTP clients and test runners report a failure, near an end of the text. */
+/** How frameworks, shells, HTTP clients, test runners and Flyball report a failure, near an end of the text. */
 const FAILURE = anyOf(
   'i',
   /^\W{0,4}(?:an |tool[ _]\w{0,9}|mcp )?(?:[\w.]{0,60}(?:error|exception)|fatal|panic|failed|rate_limited)\b(?!\W{1,4}(?:null|none|false|0)\b|\W{1,3}""|[ _-](?:rate|count|log))/,
   /(?:exit(?:ed)?(?: with)?(?: exit)?[ _]?(?:code|status)?|return[ _]?code)\W{1,5}[1-9]/,
   /(?:\bHTTP[/\d.]{0,4}|status[ _]?(?:code)?)\W{1,5}[45]\d\d\b|^[45]\d\d [a-z]+ ?[a-z]*(?::|$)/,
-  /["'](?:(?:ok|success)\W{2,4}false|is_?error\W{2,4}true|status\W{3,6}(?:error|fail))/,
+  /["'](?:(?:ok|success)\W{2,4}false|is_?error\W{2,4}true|status\W{3,6}(?:error|fail))| executed=false\]/,
   /["']error(?:s|_?code|_?message)?\\?["']: ?[[{\\"'\s]{1,20}[a-z]/,
   /\n\s{1,8}at .{1,200}:\d+\)|npm (?:ERR!|error)|\b(?<![a-z] )[1-9]\d{0,5} fail(?:ed|ing)\b|\b(?:build|tests?) fail/,
 );

@@ -8,6 +8,7 @@ import type { ConversationTurn, NewItem } from '../../../core/runaways/conversat
 import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import { History, isOfAnswer, MAX_FIRST_ITEMS } from './history.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
@@ -128,7 +129,8 @@ function ofMessage(said: string | undefined, text: string): NewItem {
 /** An agent without tool calls writes its thoughts, and then its action. If there is one, only the action counts. */
 function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
   const text = answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])).join('\n');
-  return yield* shortened([text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)))], 'call');
+  const action = text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));
+  return yield* shortened([withoutNoticeIds(action)], 'call');
 }
 
 /** Joins texts. The middle of a long one becomes its CRC-32, in letters, which nothing takes for a clock or an id. */

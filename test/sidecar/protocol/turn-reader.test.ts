@@ -116,6 +116,19 @@ it('a reminder beside a result is the same whatever its numbers, and whatever th
   expect(newsOf('I look.', 900)).toEqual(newsOf('Once more.', 1_000));
 });
 
+it('a reply to the notice of a withheld call is the same whatever the ids in the notice', () => {
+  const newsOf = (tool: string, digit: string) => {
+    const ids = `flyball ${digit.repeat(24)}, decision ${digit.repeat(26)}`;
+    const messages = [
+      { role: 'assistant', content: `[The tool ${tool} was not run: It is restricted. (${ids})]` },
+      { role: 'user', content: 'Go on.' },
+    ];
+    return readTurn(toBody({ messages }), chat)?.news;
+  };
+  expect(newsOf('rm', '1')).toEqual(newsOf('rm', '2'));
+  expect(newsOf('rm', '1')).not.toEqual(newsOf('mail', '1'));
+});
+
 it('messages in one long template differ by what is filled in', () => {
   const shape = (question: string) => {
     const content = `${'Rules. '.repeat(200)}${question}${' Be brief.'.repeat(200)}`;
