@@ -2,7 +2,7 @@
 
 import { NO_BYTES } from './body-piece.ts';
 
-/** The size of one read. A larger piece is not kept. */
+/** The size of one read. A piece of a larger buffer is not kept, because it would retain all of that. */
 const MAX_KEPT_BYTES = 64 * 1_024;
 
 let lastPiece = NO_BYTES;
@@ -12,7 +12,7 @@ let lastText = '';
 export function latin1Of(piece: Buffer): string {
   if (piece === lastPiece) return lastText;
   const text = piece.toString('latin1');
-  if (piece.length > MAX_KEPT_BYTES) return text;
+  if (piece.buffer.byteLength > MAX_KEPT_BYTES) return text;
   lastPiece = piece;
   lastText = text;
   return text;
