@@ -16,6 +16,7 @@ import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { toTier } from '../../protocol/tier.ts';
 import { unmeteredRouteAt } from '../../protocol/unmetered-routes.ts';
 import type { ModelCaller } from '../../steps/model-tools/tool-decisions.ts';
+import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages, ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -152,8 +153,7 @@ export class ProxiedRequest {
         toRepeatable: () => toRepeatable(this, call, request.body),
       },
       meters: {
-        // The output cap refers to the body, and the meters outlast that.
-        metered: metered && { ...metered, output: undefined },
+        metered: metered && withoutBody(metered, request.body),
         tool,
         timed,
         isRefunded: facts.isRefunded,
@@ -242,6 +242,11 @@ function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefi
     connection: request.messages.connection,
     repeats: retryCountOf(service, request.headers.single),
   };
+}
+
+/** The meter outlasts the body, to which its output cap refers. A small body is not worth the copy. */
+function withoutBody(metered: MeteredModelCall, body: Buffer | undefined): MeteredModelCall {
+  return body !== undefined && body.length > READ_AHEAD_BYTES ? { ...metered, output: undefined } : metered;
 }
 
 function withGuessMarked(call: Call, metered: MeteredModelCall | undefined): Call {

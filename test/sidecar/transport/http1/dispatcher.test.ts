@@ -48,6 +48,14 @@ describe.each([
     expect(await ended).toBe('sent 103 200 a sum 1 end');
   });
 
+  it('sends a body in parts with its length, and leaves the list as it is', async () => {
+    const body = ['a'.repeat(600_000), '', 'b'].map((part) => Buffer.from(part));
+    send(dispatcher, { body });
+    const call = await upstream.next();
+    expect((await call.body).equals(Buffer.concat(body))).toBe(true);
+    expect(headerOf(call, 'content-length')).toBe('600001');
+  });
+
   it.each([
     2,
     'chunked',
