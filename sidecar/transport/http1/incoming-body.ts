@@ -161,11 +161,17 @@ export class IncomingBody {
   #notify(): void {
     const watcher = this.#watcher;
     if (watcher === undefined || this.#gateState === 'asked') return;
-    // A client that announces a large body and sends little reserves nothing.
-    if (this.#gateState === 'passed' || !(this.#isComplete || this.isFull)) {
-      watcher();
+    if (this.#gateState === 'unasked' && (this.#isComplete || this.isFull)) {
+      this.#askGate(watcher);
       return;
     }
+    watcher();
+    // Asked early, so that the rest is read in place. A client that announces much and sends little reserves nothing.
+    const isUnderWay = this.framing !== 'chunked' && this.#waitingBytes > READ_AHEAD_BYTES / 2;
+    if (isUnderWay && this.#gateState === 'unasked' && watcher === this.#watcher) this.#askGate(watcher);
+  }
+
+  #askGate(watcher: () => void): void {
     const mostBytes = Math.min(this.#roomBytes, this.framing === 'chunked' ? Infinity : this.framing);
     this.#gateState = 'asked';
     this.gate?.reserve(this.#isComplete ? this.#waitingBytes : mostBytes, () => {
