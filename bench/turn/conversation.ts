@@ -75,7 +75,7 @@ export class Conversation {
   }
 
   #readCallId(answer: Buffer): string {
-    // Parsing every event would saturate the core of the load. It is needed only where a proxy writes them anew.
+    // Parsing every event would saturate the core of the load. It is needed only where a proxy rewrites them.
     const wordsAt = answer.indexOf(this.#words.subarray(0, 200));
     const wordsEnd = wordsAt + this.#words.length;
     const said = answer.subarray(wordsAt, wordsEnd).equals(this.#words)

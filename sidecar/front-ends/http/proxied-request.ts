@@ -153,7 +153,7 @@ export class ProxiedRequest {
         toRepeatable: () => toRepeatable(this, call, request.body),
       },
       meters: {
-        metered: metered && withoutBody(metered, request.body),
+        metered: withoutBody(metered, request.body),
         tool,
         timed,
         isRefunded: facts.isRefunded,
@@ -245,8 +245,12 @@ function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefi
 }
 
 /** The meter outlasts the body, to which its output cap refers. A small body is not worth the copy. */
-function withoutBody(metered: MeteredModelCall, body: Buffer | undefined): MeteredModelCall {
-  return body !== undefined && body.length > READ_AHEAD_BYTES ? { ...metered, output: undefined } : metered;
+function withoutBody(
+  metered: MeteredModelCall | undefined,
+  body: Buffer | undefined,
+): MeteredModelCall | undefined {
+  const isLarge = body !== undefined && body.length > READ_AHEAD_BYTES;
+  return metered !== undefined && isLarge ? { ...metered, output: undefined } : metered;
 }
 
 function withGuessMarked(call: Call, metered: MeteredModelCall | undefined): Call {

@@ -12,7 +12,7 @@ export type ItemStart = RunStart & { readonly valuesBefore: number };
 /** A run that was recognized, or one new item. */
 type Piece = PlacedRun & { readonly isKnown: boolean };
 
-/** Later items are read anew each time. So the list takes about as much memory as its document, at most. */
+/** Later items are read again each time. So the list takes about as much memory as its document, at most. */
 const MAX_ITEMS = 10_000;
 const DOCUMENT_BYTES_PER_ITEM = 128;
 /** More white space between two items ends a run. */
@@ -55,17 +55,9 @@ export class ItemList {
   /** Keeps runs for the new items, and joins known runs. Only what has come twice unchanged joins a long run. */
   *keep(): Steps {
     for (const { place, pieces } of this.#rows) {
-      for (let from = 0, to = 1; from < pieces.length; to += 1) {
-        if (pieces[to]?.isKnown === pieces[from]?.isKnown) continue;
-        const alike = pieces.slice(from, to);
-        const groups = alike[0]?.isKnown
-          ? toJoin(alike, alike.length === pieces.length)
-          : toSplit(alike, this.#finder.minBytes, from === 0);
-        for (const group of groups) {
-          this.#finder.keep({ ...place, start: group[0]?.start ?? 0 }, joined(group));
-          yield;
-        }
-        from = to;
+      for (const group of toKeep(pieces, this.#finder.minBytes)) {
+        this.#finder.keep({ ...place, start: group[0]?.start ?? 0 }, joined(group));
+        yield;
       }
     }
   }
@@ -84,6 +76,21 @@ export class ItemList {
       this.#valuesAfter += item.values;
     });
   }
+}
+
+/** The groups of a row that become runs. Known and new pieces are never in one group. */
+function toKeep(row: readonly Piece[], minBytes: number): Piece[][] {
+  const groups: Piece[][] = [];
+  for (let from = 0, to = 1; from < row.length; to += 1) {
+    const isKnown = row[from]?.isKnown;
+    if (row[to]?.isKnown === isKnown) continue;
+    const alike = row.slice(from, to);
+    groups.push(
+      ...(isKnown ? toJoin(alike, alike.length === row.length) : toSplit(alike, minBytes, from === 0)),
+    );
+    from = to;
+  }
+  return groups;
 }
 
 /**

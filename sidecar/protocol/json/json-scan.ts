@@ -271,10 +271,10 @@ export class JsonScan {
   /** Like `walk`, but in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
     const item = this.peekItem();
-    if (!this.recall(visitor, item)) yield* this.walkAnew(visitor, item);
+    if (!this.recall(visitor, item)) yield* this.walkAndLearn(visitor, item);
   }
 
-  private *walkAnew(visitor: JsonVisitor, item: Item | undefined): Steps {
+  private *walkAndLearn(visitor: JsonVisitor, item: Item | undefined): Steps {
     if (this.isLongContainer() || this.startsWithItem()) yield* this.walkElements(visitor, undefined);
     else this.walk(visitor);
     if (item !== undefined) visitor.learn?.(item);
@@ -290,13 +290,12 @@ export class JsonScan {
     if (this.values > MAX_VALUES) this.fail(TOO_MANY);
     visitor.open(this.pos);
     this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
-    while (isArray ? this.nextItem() : this.nextKey()) {
-      if (!isArray) visitor.key(this.keyFrom, this.keyTo);
+    while (isArray ? this.nextItem() : this.walkKey(visitor)) {
       const item = this.peekItem();
       const isLong = this.isLongContainer();
       const start = this.pos;
       if (!isLong && item === undefined) this.walk(visitor);
-      else if (!this.recall(visitor, item)) yield* this.walkAnew(visitor, item);
+      else if (!this.recall(visitor, item)) yield* this.walkAndLearn(visitor, item);
       bounds?.push(start, this.pos);
       if (this.isDue()) yield;
     }
@@ -307,6 +306,12 @@ export class JsonScan {
   atEnd(): boolean {
     if (this.peek() !== END) this.fail(NOT_JSON);
     return this.problem === undefined;
+  }
+
+  private walkKey(visitor: JsonVisitor): boolean {
+    if (!this.nextKey()) return false;
+    visitor.key(this.keyFrom, this.keyTo);
+    return true;
   }
 
   private recall(visitor: JsonVisitor, item: Item | undefined): boolean {

@@ -31,7 +31,7 @@ const MAX_WEIGHT = 40_000;
 const BYTES_PER_WEIGHT = 300;
 const RUN_WEIGHT = 4;
 const SAMPLE_BYTES = 8;
-/** After so many wrong candidates, the rest of a document is read anew. */
+/** After so many wrong candidates, the rest of a document is read in full. */
 const MAX_MISTAKES = 16;
 const NONCE = Buffer.alloc(12);
 
@@ -66,10 +66,10 @@ export class KnownRuns {
       minBytes: this.minBytes,
       find: (place) => {
         for (const key of this.#keysAt(place, seed, place.bytes.length - place.start).reverse()) {
-          const kept = mistakes < MAX_MISTAKES ? this.#remove(key) : undefined;
+          if (mistakes === MAX_MISTAKES) break;
+          const kept = this.#remove(key);
           if (kept === undefined) continue;
-          const isAlike = kept.scope === scope && kept.depth === place.depth;
-          if (isAlike && timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) {
+          if (this.#isAt(place, scope, kept)) {
             this.foundBytes += kept.run.bytes;
             return this.#add(key, kept);
           }
@@ -98,6 +98,11 @@ export class KnownRuns {
       keys.push(key);
     }
     return keys;
+  }
+
+  #isAt(place: RunStart, scope: string, kept: Kept): boolean {
+    const isAlike = kept.scope === scope && kept.depth === place.depth;
+    return isAlike && timingSafeEqual(kept.tag, this.#tagOf(place, kept.run));
   }
 
   #tagOf({ bytes, start }: RunStart, run: Run): Buffer {

@@ -152,7 +152,6 @@ class Reading implements AnswerFields, JsonVisitor {
       const index = scan.keyIn(keys);
       const part = index < 0 ? undefined : parts[index];
       if (part === 'detail') this.readDetail(keys.names[index] ?? '');
-      else if (part === 'echo') this.skipEcho();
       else if (part !== undefined) this.readPart(part);
       else if (isText) scan.walk(this);
       else scan.skip();
@@ -160,12 +159,12 @@ class Reading implements AnswerFields, JsonVisitor {
   }
 
   private skipEcho(): void {
-    const { scan, echoes } = this;
-    if (echoes !== undefined && isSomething(scan.peek())) echoes.skip(scan);
+    const { scan } = this;
+    if (this.echoes !== undefined && isSomething(scan.peek())) this.echoes.skip(scan);
     else scan.skip();
   }
 
-  private readPart(part: Exclude<Part, 'detail' | 'echo'>): void {
+  private readPart(part: Exclude<Part, 'detail'>): void {
     const { scan } = this;
     if (isReport(part)) {
       this.readReport(part);
@@ -176,6 +175,7 @@ class Reading implements AnswerFields, JsonVisitor {
     else if (typeof part === 'object') this.readShape(part);
     else if (typeof part === 'function') part(scan.readString(MAX_WORD_BYTES), this);
     else if (part === 'result') scan.skip();
+    else if (part === 'echo') this.skipEcho();
     else if (part === 'error') {
       this.hasError ||= isSomething(scan.peek());
       scan.skip();

@@ -32,7 +32,7 @@ export class TextEvents {
 
   /** The size of the text, with escapes as written, in the complete text events that follow `start`. `piece` is latin1. */
   count(piece: string, start: number): number {
-    const { pattern } = this;
+    const pattern = this.pattern;
     let textBytes = 0;
     this.end = pattern.lastIndex = start;
     while (this.end < piece.length) {
