@@ -26,7 +26,7 @@ export class ItemList {
   readonly #finder: RunFinder;
   /** Pieces with nothing but commas between them. */
   readonly #rows: { readonly place: RunStart; readonly pieces: Piece[] }[] = [];
-  readonly #maxItems: number;
+  #maxItems: number;
   #valuesAfter = -1;
   #end = 0;
 
@@ -42,7 +42,12 @@ export class ItemList {
   /** Adds the known run that starts here, if there is one. */
   recognize(place: ItemStart): Run | undefined {
     const run = this.#finder.find(place);
-    if (run === undefined || this.items.size + run.items.length > this.#maxItems + 1) return undefined;
+    if (run === undefined) return undefined;
+    if (this.items.size + run.items.length > this.#maxItems + 1) {
+      // The list ends here. Among equal items, the same run would be proved again at each one.
+      this.#maxItems = 0;
+      return undefined;
+    }
     this.runs.push({ start: place.start, run });
     this.#addPiece(place, run, true);
     return run;

@@ -43,8 +43,6 @@ const NONCE = Buffer.alloc(12);
  * tag ever leaves this object: two inputs of at most MAX_RUN_BYTES then agree with a chance below 2^-110.
  */
 export class KnownRuns {
-  /** The bytes of all runs that were recognized. */
-  foundBytes = 0;
   readonly minBytes: number;
   readonly #maxWeight: number;
   readonly #key = createSecretKey(randomBytes(16));
@@ -57,7 +55,7 @@ export class KnownRuns {
     this.#maxWeight = maxWeight;
   }
 
-  /** The view for one document. It finds only what was kept under the same scope. */
+  /** The view for one document. Its searches neither find nor drop what was kept under another scope. */
   within(scope: string): RunFinder {
     const seed = hashString(scope) | 0;
     const runWeight = RUN_WEIGHT + Math.floor(scope.length / BYTES_PER_WEIGHT);
@@ -67,12 +65,10 @@ export class KnownRuns {
       find: (place) => {
         for (const key of this.#keysAt(place, seed, place.bytes.length - place.start).reverse()) {
           if (mistakes === MAX_MISTAKES) break;
-          const kept = this.#remove(key);
-          if (kept === undefined) continue;
-          if (this.#isAt(place, scope, kept)) {
-            this.foundBytes += kept.run.bytes;
-            return this.#add(key, kept);
-          }
+          const kept = this.#kept.get(key);
+          if (kept?.scope !== scope) continue;
+          this.#remove(key);
+          if (this.#isAt(place, kept)) return this.#add(key, kept);
           mistakes += 1;
         }
         return undefined;
@@ -100,9 +96,8 @@ export class KnownRuns {
     return keys;
   }
 
-  #isAt(place: RunStart, scope: string, kept: Kept): boolean {
-    const isAlike = kept.scope === scope && kept.depth === place.depth;
-    return isAlike && timingSafeEqual(kept.tag, this.#tagOf(place, kept.run));
+  #isAt(place: RunStart, { depth, tag, run }: Kept): boolean {
+    return depth === place.depth && timingSafeEqual(tag, this.#tagOf(place, run));
   }
 
   #tagOf({ bytes, start }: RunStart, run: Run): Buffer {
@@ -122,11 +117,9 @@ export class KnownRuns {
     return kept.run;
   }
 
-  #remove(key: number): Kept | undefined {
-    const kept = this.#kept.get(key);
+  #remove(key: number): void {
+    this.#weight -= this.#kept.get(key)?.weight ?? 0;
     this.#kept.delete(key);
-    this.#weight -= kept?.weight ?? 0;
-    return kept;
   }
 }
 

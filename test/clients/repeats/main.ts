@@ -2,7 +2,7 @@
 
 import { networkInterfaces } from 'node:os';
 import { atOnce } from '../../../runtime/slices.ts';
-import { scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
+import { runsOf, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
 import { AGENTS, record } from './record.ts';
 
@@ -20,6 +20,7 @@ for (const agent of AGENTS) {
   const bodies = await record(agent);
   const known = new KnownRuns();
   for (const body of bodies) atOnce(scanOf(body, () => known.within(agent.name)));
+  const foundBytes = bodies.flatMap(runsOf).reduce((sum, { run }) => sum + run.bytes, 0);
   const sizes = bodies.map(({ length }) => length);
   const bytes = sizes.reduce((sum, size) => sum + size, 0);
   const largest = Math.max(...sizes);
@@ -27,7 +28,7 @@ for (const agent of AGENTS) {
     agent: agent.name,
     requests: bodies.length,
     'largest, KB': Math.round(largest / 1_000),
-    recognized: percent(known.foundBytes / bytes),
+    recognized: percent(foundBytes / bytes),
     'if each byte were read once': percent(1 - largest / bytes),
   });
 }

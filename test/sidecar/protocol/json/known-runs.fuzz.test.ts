@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../../runtime/slices.ts';
-import { scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
+import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
 import { hasText } from '../../../../sidecar/protocol/json/text-search.ts';
 import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
@@ -92,9 +92,8 @@ function* requestsOf({ api, order, indent, system, tools, turns }: Conversation)
 }
 
 /** All that decisions and estimates take from a request, and every form in which it is forwarded. */
-function read(request: string, { parseInSteps, turns, tools }: Endpoint, known?: KnownRuns): unknown {
+function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: KnownRuns): unknown {
   if (!parseInSteps || !turns || !tools) throw new Error('the endpoint has no conversations');
-  const body = Buffer.from(request);
   const scan = atOnce(scanOf(body, known && (() => known.within('')), 0));
   const parsed = atOnce(parseInSteps(scan));
   if (parsed.kind === 'invalid') return parsed;
@@ -124,10 +123,11 @@ describe('with known runs', () => {
         const { endpoint } = conversation.api;
         const known = new KnownRuns(32, conversation.maxWeight);
         for (const request of requestsOf(conversation)) {
-          expect(read(request, endpoint, known)).toEqual(read(request, endpoint));
-          bytes += Buffer.byteLength(request);
+          const body = Buffer.from(request);
+          expect(read(body, endpoint, known)).toEqual(read(Buffer.from(request), endpoint));
+          bytes += body.length;
+          for (const { run } of runsOf(body)) foundBytes += run.bytes;
         }
-        foundBytes += known.foundBytes;
       }),
     );
     expect(foundBytes / bytes).toBeGreaterThan(0.4);

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { hashString } from '../../../../core/common/hash-string.ts';
 import { atOnce } from '../../../../runtime/slices.ts';
 import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
-import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
+import { KnownRuns, type RunFinder } from '../../../../sidecar/protocol/json/known-runs.ts';
 
 const ITEM_BYTES = 5_000;
 
@@ -11,9 +12,8 @@ const history = (length: number, name = '') => Array.from({ length }, (_, at) =>
 
 function read(known: KnownRuns, request: object | Buffer, scope = 'a') {
   const body = Buffer.isBuffer(request) ? request : Buffer.from(JSON.stringify(request));
-  const before = known.foundBytes;
   const scan = atOnce(scanOf(body, () => known.within(scope), 0));
-  const foundBytes = known.foundBytes - before;
+  const foundBytes = runsOf(body).reduce((sum, { run }) => sum + run.bytes, 0);
   const newItems = Math.round((body.length - foundBytes) / ITEM_BYTES);
   return { foundBytes, newItems, runs: runsOf(body).length, parsed: atOnce(parseInSteps(scan)) };
 }
@@ -55,6 +55,16 @@ describe('known runs', () => {
     expect(read(known, { messages: history(10) }, 'a').newItems).toBe(0);
   });
 
+  it('are neither found nor dropped by a scope with the same hash', () => {
+    const [mine, other] = ['costarring', 'liquid'];
+    expect(hashString(other)).toBe(hashString(mine));
+    const known = new KnownRuns();
+    const body = Buffer.from(JSON.stringify({ system: ''.padEnd(40_000, 'words ') }));
+    read(known, body, mine);
+    expect(known.within(other).find({ bytes: body, start: 10, depth: 1 })).toBeUndefined();
+    expect(read(known, body, mine).foundBytes).toBe(40_002);
+  });
+
   it('do not pass for bytes that differ in one bit, wherever it is', () => {
     const body = Buffer.from(JSON.stringify({ system: ''.padEnd(40_000, 'words ') }));
     const known = new KnownRuns();
@@ -93,6 +103,23 @@ describe('known runs', () => {
     const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
     const scan = atOnce(scanOf(body, () => new KnownRuns().within(''), 0));
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
+  });
+
+  it('are proved a bounded number of times if they have more items than the request may list', () => {
+    const known = new KnownRuns();
+    const messages = Array.from({ length: 4_000 }, () => 'abcde');
+    read(known, { messages, padding: 'x'.repeat(600_000) });
+    const body = Buffer.from(JSON.stringify({ messages }));
+    const finder = known.within('a');
+    let provedBytes = 0;
+    const find: RunFinder['find'] = (place) => {
+      const run = finder.find(place);
+      provedBytes += run?.bytes ?? 0;
+      return run;
+    };
+    atOnce(scanOf(body, () => ({ ...finder, find }), 0));
+    expect(provedBytes).toBeGreaterThan(0);
+    expect(provedBytes).toBeLessThanOrEqual(body.length);
   });
 
   it('are not looked for in a small request', () => {
