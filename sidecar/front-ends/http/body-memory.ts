@@ -158,6 +158,7 @@ export class BodyMemory {
 
   /** Evicts spare claims, and then held ones of callers that use more than `next` would. True if it fits. */
   #makeRoom(next: Claim | undefined): boolean {
+    if (next !== undefined && sumOf(this.#inUse('busy')) + next.bytes > this.#maxBytes) return false;
     while (!this.#evictSpare(next?.bytes ?? 0)) {
       const held = this.#inUse('held');
       const heaviest = this.#choose(next === undefined ? held : [...held, next], 'most');
@@ -171,8 +172,7 @@ export class BodyMemory {
   #evictSpare(bytes: number, except?: Claim): boolean {
     if (this.#bytes + bytes <= this.#maxBytes) return true;
     const spare = (): Claim[] => this.#inUse('spare').filter((claim) => claim !== except);
-    const mayFit =
-      this.#bytes + bytes - spare().reduce((sum, claim) => sum + claim.bytes, 0) <= this.#maxBytes;
+    const mayFit = this.#bytes + bytes - sumOf(spare()) <= this.#maxBytes;
     while (mayFit && this.#bytes + bytes > this.#maxBytes) this.#evict(this.#choose(spare(), 'most'));
     return mayFit;
   }
@@ -210,6 +210,10 @@ export class BodyMemory {
     const waiting = left.filter(({ use }) => use === 'waiting');
     return best(waiting.length > 0 ? waiting : left, ({ bytes }) => bytes);
   }
+}
+
+function sumOf(claims: readonly Claim[]): number {
+  return claims.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 function subjectOfClaim(claim: Claim): FairnessSubject | undefined {

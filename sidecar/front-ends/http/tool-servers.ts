@@ -168,15 +168,17 @@ export function readToolBody(
     });
   };
   let pause: NodeJS.Timeout | undefined;
-  body.watch(() => {
+  const watcher = (): void => {
     clearTimeout(pause);
     const flowsOn = isUnbounded || body.waitingBytes > maxBytes || (isPlain && !mayBeJson(body.peek()));
     if (flowsOn && body.waitingBytes > 0) flowOn();
     else if (body.isComplete) {
       body.unwatch();
       inSlices(body.takeInSteps(), connection, (sent) => (isPlain ? parse(sent, sent) : void decode(sent)));
-    } else if (mayBeDuplex) pause = setTimeout(() => body.isAtGate || flowOn(), DUPLEX_PAUSE_MS).unref();
-  }, maxBytes);
+    } else if (mayBeDuplex)
+      pause = setTimeout(() => body.isFeeding(watcher) && flowOn(), DUPLEX_PAUSE_MS).unref();
+  };
+  body.watch(watcher, maxBytes);
 }
 
 function* toToolBody(sent: Buffer, seen: Buffer | undefined, type: string): Steps<ToolBody> {

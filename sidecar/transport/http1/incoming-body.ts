@@ -88,11 +88,6 @@ export class IncomingBody {
     return !this.#isComplete && this.#waitingBytes > roomBytes;
   }
 
-  /** The watcher is not called until the gate lets the body pass. */
-  get isAtGate(): boolean {
-    return this.#gateState === 'asked';
-  }
-
   /** Where the next bytes belong, if that is known. Bytes that are read into it are not copied. */
   get room(): Buffer | undefined {
     return this.#isComplete ? undefined : this.#whole?.subarray(this.#waitingBytes);
@@ -110,6 +105,11 @@ export class IncomingBody {
     this.#gateState = 'unasked';
     if (this.gate !== undefined && roomBytes > READ_AHEAD_BYTES) this.#notify();
     else this.#pass();
+  }
+
+  /** Whether this watcher would hear of more bytes: it is still the watcher, and does not wait at the gate. */
+  isFeeding(watcher: () => void): boolean {
+    return watcher === this.#watcher && this.#gateState !== 'asked';
   }
 
   /** Removes the watcher. Buffered bytes stay for the next one. */

@@ -27,7 +27,7 @@ import { flushBatch } from './write-batch.ts';
  * which may lose the response.
  */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
-/** A body that declares up to this length is discarded whole. It may be denied only for want of memory. */
+/** A body that declares up to this length is discarded whole, so that a denial for want of memory arrives. */
 const MAX_DECLARED_BYTES = 32 * 1_024 * 1_024;
 const MAX_DROPPING_MS = 2_000;
 

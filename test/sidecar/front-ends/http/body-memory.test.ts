@@ -46,6 +46,7 @@ describe('in a budget of 16 bytes', () => {
       'evicted 1, granted 2',
     ],
     ['but not to one with more', 'held aus7, busy bus6, wait bus4', ''],
+    ['nor in vain', 'busy aus9, held aus6, wait bus8', ''],
     ['nor to its own session', 'held aus7, held aus7, wait aus4', ''],
     ['the caller with the least goes first', 'busy aus8, wait aus5, wait bus8', 'granted 2'],
     ['among equals the oldest', 'wait aus9, wait bus9', 'granted 0'],

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { readParsedBody } from '../../../../sidecar/front-ends/http/parsed-body.ts';
 import { readToolBody } from '../../../../sidecar/front-ends/http/tool-servers.ts';
 import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -103,6 +103,20 @@ it('a body that was to be read whole can still flow on in pieces', () => {
   expect([...first, String(body.take())]).toEqual(['first', 'first', 'second']);
 });
 
-function incoming(framing: number): IncomingBody {
+it('a body that was denied at the gate does not flow on after a pause, while it is discarded', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const body = incoming('chunked');
+  body.gate = { reserve: () => body.unwatch(), release() {}, during: (work) => work };
+  const reads: unknown[] = [];
+  const messages = { request: { fields: [] } as unknown, body } as Messages;
+  readToolBody(messages, { ...READING, mayBeDuplex: true }, (read) => reads.push(read));
+  body.push(Buffer.from('{'.padEnd(100_000)), false);
+  body.watch(() => body.take());
+  vi.runAllTimers();
+  expect(reads).toEqual([]);
+});
+
+function incoming(framing: IncomingBody['framing']): IncomingBody {
   return new IncomingBody({ framing, expectation: undefined }, { askForBody() {}, adjustFlow() {} });
 }
