@@ -1,7 +1,9 @@
 // The proxies of the benchmark `turn`, in front of its provider.
 
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { startFlyball } from '../peers/flyball.ts';
+import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
+import { FLYBALL } from '../peers/flyball.ts';
 import { type PeerName, startPeer, withoutProxies } from '../peers/peer.ts';
 import { LOAD_CORE, type PinnedProcess, pinLoad, startPinned } from '../pinned-process.ts';
 import { newPort } from '../proof/ports.ts';
@@ -54,14 +56,22 @@ export async function withProxies<Result>(
   }
 }
 
+/** `flyball serve`, which saves its budgets ahead of their use, as the sidecar of a pod does. */
 async function startSidecar(name: string, policy: string, origin: string): Promise<TurnProxy> {
   const healthPort = await newPort();
-  const env = {
-    ...withoutProxies(process.env),
-    ANTHROPIC_BASE_URL: origin,
-    FLYBALL_HEALTH_PORT: `${healthPort}`,
+  const serve: ConfiguredProxy = {
+    programs: [FLYBALL],
+    versionFlag: '--version',
+    fix: '`make build` builds it',
+    fileName: 'policy.yaml',
+    words: (file, port) => [
+      ...['serve', '--policies', file, '--port', `${port}`, '--health-port', `${healthPort}`],
+      ...['--page-port', 'off', '--state', join(dirname(file), 'state')],
+    ],
+    configuration: () => policy,
   };
-  const sidecar = await startFlyball(`${origin}/v1`, env, policy);
+  const env = { ...withoutProxies(process.env), ANTHROPIC_BASE_URL: origin, OPENAI_BASE_URL: `${origin}/v1` };
+  const sidecar = await startConfigured(serve, { origin }, env);
   return {
     name,
     process: sidecar,
