@@ -13,7 +13,7 @@ import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Search
 import { Echoes } from './echoes.ts';
 import { OutputMeter } from './output-meter.ts';
 import { MAX_EVENT_BYTES, SseEvents } from './sse-events.ts';
-import type { TextEvents } from './text-events.ts';
+import type { LastHead, TextEvents } from './text-events.ts';
 
 const LOWER_H = 0x68;
 const LOWER_L = 0x6c;
@@ -87,6 +87,7 @@ export class StreamReader implements UsageReader {
   private readonly events = new SseEvents((piece) => this.readPiece(piece));
   private readonly output = new OutputMeter();
   private readonly echoes = new Echoes();
+  private readonly lastHead: LastHead = {};
   /** The size of the text that `output` has not counted. */
   private textBytes = 0;
   private served: Served = {};
@@ -136,7 +137,7 @@ export class StreamReader implements UsageReader {
     const { texts } = this.shape;
     const start = this.events.boundary;
     if (texts === undefined || start < 0 || !this.hadText) return;
-    this.textBytes += texts.count(piece, start);
+    this.textBytes += texts.count(piece, start, this.lastHead);
     this.events.skipTo(texts.end);
   }
 

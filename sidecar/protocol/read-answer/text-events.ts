@@ -19,28 +19,52 @@ export function objectWith(member: string, labels: string): string {
   return String.raw`\{(?:${labels},)*${member}(?:,${labels})*\}`;
 }
 
+/** What a stream's last text event had before its text. Comparing that with the next is cheaper than matching it. */
+export type LastHead = { text?: string | undefined };
+
 /** The text events of one API. */
 export class TextEvents {
   /** After `count`, the offset behind the last event that it counted. */
   end = 0;
+  private readonly headPattern: RegExp | undefined;
   private readonly pattern: RegExp;
 
-  /** `data` is the pattern of an event's JSON, with `TEXT` in it once. */
-  constructor(data: string) {
-    this.pattern = new RegExp(String.raw`(?:event: [\w.]+\n)?data: ${data} *\n\n`, 'y');
+  /**
+   * `data` is the pattern of an event's JSON, with `TEXT` in it once and outside any group. With `repeatsHead`, the
+   * events of a stream are usually the same up to their text.
+   */
+  constructor(data: string, { repeatsHead = false } = {}) {
+    const event = String.raw`(?:event: [\w.]+\n)?data: ${data} *\n\n`;
+    const headLength = repeatsHead ? event.indexOf(TEXT) : 0;
+    this.headPattern = repeatsHead ? new RegExp(`${event.slice(0, headLength)}(?=")`, 'y') : undefined;
+    this.pattern = new RegExp(event.slice(headLength), 'y');
   }
 
   /** The size of the text, with escapes as written, in the complete text events that follow `start`. `piece` is latin1. */
-  count(piece: string, start: number): number {
+  count(piece: string, start: number, last: LastHead = {}): number {
     const pattern = this.pattern;
     let textBytes = 0;
-    this.end = pattern.lastIndex = start;
+    this.end = start;
     while (this.end < piece.length) {
+      const from = this.headEnd(piece, last);
+      if (from < 0) break;
+      pattern.lastIndex = from;
       const text = pattern.exec(piece)?.[1];
       if (text === undefined) break;
       textBytes += text.length;
       this.end = pattern.lastIndex;
     }
     return textBytes;
+  }
+
+  /** The offset from which `pattern` must match in the event at `end`; -1 if that is no text event. */
+  private headEnd(piece: string, last: LastHead): number {
+    const { headPattern, end } = this;
+    const head = last.text;
+    if (headPattern === undefined) return end;
+    if (head !== undefined && piece.slice(end, end + head.length) === head) return end + head.length;
+    headPattern.lastIndex = end;
+    last.text = headPattern.exec(piece)?.[0];
+    return last.text === undefined ? -1 : headPattern.lastIndex;
   }
 }

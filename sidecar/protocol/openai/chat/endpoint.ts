@@ -49,6 +49,7 @@ export const texts = new TextEvents(
     String.raw`"choices":\[${TEXT_CHOICE}\]`,
     label('id|object|created|model|service_tier|system_fingerprint|usage|obfuscation'),
   ),
+  { repeatsHead: true },
 );
 
 /** A stream of chunks. If requested, `usage` is near the end of every chunk, and is null in all but one. */

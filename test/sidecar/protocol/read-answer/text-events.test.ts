@@ -154,6 +154,11 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
   it('no event with a piece of a tool call counts as text, or passes the tool rules unread', () => {
     const events = fc.sample(anyEvent, { ...SEED, numRuns: 3_000 });
     const isCounted = (data: string): boolean => texts.count(toFrame(data), 0) > 0;
+    const lastHead = {};
+    const isCountedAfter = (form: string, data: string): boolean => {
+      texts.count(toFrame(form.replace('$', '"so"')), 0, lastHead);
+      return texts.count(toFrame(data), 0, lastHead) > 0;
+    };
     const passes = (data: string): boolean => {
       const answer = endpoint.tools && new IncomingAnswer(endpoint.tools, 2 ** 20);
       answer?.push(toFrame('{}'));
@@ -163,6 +168,8 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
     expect(calls.length).toBeGreaterThan(50);
     expect(calls.filter((data) => isCounted(data) || passes(data))).toEqual([]);
     expect(events.filter((data) => isCounted(data) && toEvent(data) === undefined)).toEqual([]);
+    for (const form of forms)
+      expect(events.filter((data) => isCountedAfter(form, data) !== isCounted(data))).toEqual([]);
   });
 
   // No pattern matches a single byte, so that reading uses none.
