@@ -1,6 +1,6 @@
 // Recognizes runs of items that an earlier document had, wherever they now stand. It keeps digests, and no bytes.
 
-import { createCipheriv, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Item } from './json-scan.ts';
 
@@ -45,7 +45,8 @@ const NONCE = Buffer.alloc(12);
 export class KnownRuns {
   readonly minBytes: number;
   readonly #maxWeight: number;
-  readonly #key = createSecretKey(randomBytes(16));
+  /** Made for the first run, so that a sidecar starts without node:crypto. */
+  #key: KeyObject | undefined;
   /** Least recently used first. */
   readonly #kept = new Map<number, Kept>();
   #weight = 0;
@@ -101,6 +102,7 @@ export class KnownRuns {
   }
 
   #tagOf({ bytes, start }: RunStart, run: Run): Buffer {
+    this.#key ??= createSecretKey(randomBytes(16));
     const cipher = createCipheriv('aes-128-gcm', this.#key, NONCE);
     cipher.setAAD(bytes.subarray(start, start + run.bytes)).final();
     return cipher.getAuthTag();
