@@ -14,6 +14,9 @@ const EMPTY = Buffer.alloc(0);
 export const MAX_EVENT_BYTES = 65_536;
 const FIRST_BYTES = 1_024;
 
+/** A large store that no stream owns. If a stream kept its own between events, only a full collection would free it. */
+let spare = EMPTY;
+
 /** The kind of the current line. */
 type Line = 'new' | 'field' | 'data' | 'other';
 
@@ -210,6 +213,7 @@ export class SseEvents {
     this.hasData = false;
     this.from = -1;
     this.stand(EMPTY, 0, 0);
+    if (this.store.length > FIRST_BYTES) [spare, this.store] = [this.store, EMPTY];
   }
 
   private stand(bytes: Buffer, start: number, end: number): void {
@@ -234,9 +238,9 @@ export class SseEvents {
 
   private reserve(bytes: number): void {
     if (bytes <= this.store.length) return;
-    const grown = Buffer.allocUnsafe(
-      Math.max(bytes, Math.min(Math.max(FIRST_BYTES, 2 * this.store.length), MAX_EVENT_BYTES)),
-    );
+    const size = Math.max(bytes, Math.min(Math.max(FIRST_BYTES, 2 * this.store.length), MAX_EVENT_BYTES));
+    const grown = size > FIRST_BYTES && size <= spare.length ? spare : Buffer.allocUnsafe(size);
+    if (grown === spare) spare = EMPTY;
     this.store.copy(grown);
     this.store = grown;
   }

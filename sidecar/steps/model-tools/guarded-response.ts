@@ -176,7 +176,8 @@ export class GuardedResponse implements ResponseWriter {
     const text = filter.take();
     if (text === '') return NO_BYTES;
     this.#unsent = this.#unsent?.slice(text.length);
-    return wasTransparent && filter.isTransparent ? data : toBytes(text);
+    if (!wasTransparent || filter.hasWithheld) return toBytes(text);
+    return filter.isTransparent ? data : data.subarray(0, text.length);
   }
 
   #giveUp(cause: string): void {

@@ -112,3 +112,17 @@ describe('the events of a stream', () => {
     expect([events.flush(), events.isLong, passedBytes]).toEqual([true, true, 1_024 * 65_536]);
   });
 });
+
+it('streams whose long events arrive in turns never see the bytes of each other', () => {
+  const streams = ['a', 'b', 'c'].map((letter, at) => {
+    const sent = [5_000, 10, 3_000 + 900 * at, 9_000, 2_000].map((length) => letter.repeat(length));
+    const bytes = Buffer.from(sent.map((data) => `data:${data}\n\n`).join(''));
+    return { sent, bytes, events: new SseEvents(() => undefined), seen: [] as string[] };
+  });
+  for (let at = 0; at < 25_000; at += 700)
+    for (const { bytes, events, seen } of streams) {
+      events.push(bytes.subarray(at, at + 700));
+      while (events.next()) seen.push(events.bytes.toString('latin1', events.start, events.end));
+    }
+  for (const { sent, seen } of streams) expect(seen).toEqual(sent);
+});
