@@ -31,6 +31,8 @@ const MAX_WEIGHT = 40_000;
 const BYTES_PER_WEIGHT = 300;
 const RUN_WEIGHT = 4;
 const SAMPLE_BYTES = 8;
+/** Runs with one key displace each other. So keys also take both ends of the first `minBytes`: an id, or a line. */
+const EDGE_BYTES = 128;
 /** After so many wrong candidates, the rest of a document is read in full. */
 const MAX_MISTAKES = 16;
 const NONCE = Buffer.alloc(12);
@@ -86,9 +88,13 @@ export class KnownRuns {
 
   /** One key for each doubling of the length up to `most`, so runs of very different lengths can share a start. */
   #keysAt({ bytes, start }: RunStart, seed: number, most: number): number[] {
+    const { minBytes } = this;
+    if (most < minBytes) return [];
     const keys: number[] = [];
     let key = seed;
-    for (let length = this.minBytes; length <= Math.min(most, MAX_RUN_BYTES); length *= 2) {
+    for (let at = Math.min(EDGE_BYTES, minBytes) - 1; at >= 0; at -= 1)
+      key = mix(mix(key, bytes[start + at] ?? 0), bytes[start + minBytes - 1 - at] ?? 0);
+    for (let length = minBytes; length <= Math.min(most, MAX_RUN_BYTES); length *= 2) {
       const end = start + length;
       for (let at = end - SAMPLE_BYTES; at < end; at += 1)
         key = mix(mix(key, bytes[at] ?? 0), bytes[at - length / 4] ?? 0);

@@ -44,6 +44,16 @@ describe('known runs', () => {
     expect(new Set(turns.slice(1))).toEqual(new Set([2]));
   });
 
+  it.each([
+    ['an id', (at: number) => ({ id: `call_${1_000 + at}`, ...said('same') })],
+    ['a word of each line', (at: number) => said(`${1_000 + at}`.padEnd(121, ' the same'))],
+  ])('are kept side by side for items that differ only in %s', (_, toItem) => {
+    const known = new KnownRuns();
+    const items = Array.from({ length: 30 }, (_, at) => toItem(at));
+    const turns = items.map((_, at) => read(known, { messages: items.slice(0, at + 1) }).newItems);
+    expect(new Set(turns)).toEqual(new Set([1]));
+  });
+
   it('cover most of a history whose middle was edited, or whose start was compacted', () => {
     expect(read(grown(40), { messages: history(40).with(20, said('edited')) }).newItems).toBe(1);
     expect(read(grown(40), { messages: [said('summary'), ...history(40).slice(20)] }).newItems).toBe(1);
