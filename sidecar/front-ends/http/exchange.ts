@@ -254,9 +254,10 @@ export class Exchange implements OpenCall {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
+    const { isSpare } = this.#body;
     this.#body.release();
     this.#admission.abandon();
-    this.#model?.close();
+    this.#model?.close(isSpare);
     if (this.#forwarding === undefined) ended();
     else this.#forwarding.end(outcome, ended);
   }
