@@ -30,12 +30,6 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
   collect({ type: 'minor' });
 }
 
-/** Frees all of `buffer` now, and leaves its views empty. No native operation, such as a write, may still use it. */
-export function freeBuffer(buffer: ArrayBuffer): void {
-  uncollectedBytes = Math.max(0, uncollectedBytes - buffer.byteLength);
-  buffer.transfer(0);
-}
-
 /**
  * Node exposes `gc` only to contexts created under this flag. The flag is reset, because cached code is valid only
  * under the original flags.

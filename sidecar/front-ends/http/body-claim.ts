@@ -65,11 +65,6 @@ export class BodyClaim implements BodyGate, Claimant {
     this.#host = host;
   }
 
-  /** The answer has begun, and the body is kept only for a follow-up request, which has not been asked for. */
-  get isSpare(): boolean {
-    return this.#drop !== undefined;
-  }
-
   reserve(sentBytes: number, granted: () => void): void {
     const { bodyMemory, maxBodyBytes, clock } = this.#context;
     const { request, body } = this.#messages;

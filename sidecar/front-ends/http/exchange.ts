@@ -254,10 +254,9 @@ export class Exchange implements OpenCall {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
-    const { isSpare } = this.#body;
     this.#body.release();
     this.#admission.abandon();
-    this.#model?.close(isSpare);
+    this.#model?.close();
     if (this.#forwarding === undefined) ended();
     else this.#forwarding.end(outcome, ended);
   }

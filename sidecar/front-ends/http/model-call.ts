@@ -6,7 +6,6 @@ import type { SubmittedCalls } from '../../call/admission.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import { ModelTurn } from '../../steps/model-tools/model-turn.ts';
-import { RequestSender } from '../../transport/http1/request-sender.ts';
 import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
@@ -114,10 +113,9 @@ export class ModelCall {
     this.#turn?.response.tick();
   }
 
-  /** Called when the response has ended or the client has disconnected. See `BodyClaim.isSpare`. */
-  close(isBodySpare: boolean): void {
-    const body = this.#turn?.close();
-    if (body !== undefined && isBodySpare) RequestSender.freeSent(body);
+  /** Called when the response has ended or the client has disconnected. */
+  close(): void {
+    this.#turn?.close();
   }
 
   /** Applies the active rules to the request. `body` is its decoded body, perhaps with a note added. */

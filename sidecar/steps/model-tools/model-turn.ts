@@ -187,15 +187,10 @@ export class ModelTurn implements ResponseGuard {
     this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 
-  /** Called when the response has ended or the client has disconnected. Gives up the body, and returns it. */
-  close(): Buffer | undefined {
-    const body = this.#body;
+  /** Called when the response has ended or the client has disconnected. */
+  close(): void {
     this.#decisions?.abandon();
     this.response.close();
-    this.#body = undefined;
-    this.#document = undefined;
-    this.#asksLeft = 0;
-    return body;
   }
 
   get #decider(): ToolDecisions {

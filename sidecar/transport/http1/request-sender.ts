@@ -1,11 +1,10 @@
 // Writes a request to an upstream. The framing is always generated here, and never copied from the client.
 
 import type { Socket } from 'node:net';
-import { freeBuffer } from '../../../runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { OutgoingRequest } from './dispatcher.ts';
 import { NO_FIELDS, toFieldLines } from './fields.ts';
-import { IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
+import { IncomingBody } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
 
 /** Methods for which servers expect a body, and so a content-length even if it is 0 (RFC 9110, 8.6). */
@@ -17,9 +16,6 @@ const WITH_BODY: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'QUERY',
  */
 const SLICE_BYTES = 512 * 1_024;
 
-/** All that were given a part of a large buffer. */
-const senders = new WeakMap<ArrayBufferLike, RequestSender[]>();
-
 export class RequestSender {
   readonly #socket: Socket;
   readonly #writer: MessageWriter;
@@ -28,15 +24,6 @@ export class RequestSender {
   readonly #keepsAlive: boolean;
   #hasEnded = false;
   #waitsForTurn = false;
-
-  /**
-   * Frees a large body that only a full collection would free otherwise. Nothing may read or send it afterwards. It is
-   * left alone if it shares its buffer, went out in another way, or is still being written.
-   */
-  static freeSent({ buffer, length }: Buffer): void {
-    const isSent = senders.get(buffer)?.every((each) => each.#hasEnded && each.#socket.writableLength === 0);
-    if (isSent && buffer instanceof ArrayBuffer && length === buffer.byteLength) freeBuffer(buffer);
-  }
 
   constructor(socket: Socket, host: string, { method, target, fields, body, upgrade }: OutgoingRequest) {
     const unsent = body instanceof IncomingBody ? body : Array.isArray(body) ? [...body] : [body];
@@ -53,9 +40,6 @@ export class RequestSender {
     this.#socket = socket;
     this.#writer = new MessageWriter(socket, `${head}\r\n`, framing === 'chunked');
     this.#body = unsent;
-    if (unsent instanceof IncomingBody || Number(framing) <= READ_AHEAD_BYTES) return;
-    for (const { buffer } of unsent)
-      if (buffer.byteLength > READ_AHEAD_BYTES) senders.set(buffer, [...(senders.get(buffer) ?? []), this]);
   }
 
   /** The upstream is ready for more of the body, but the client has not sent it yet. */
