@@ -85,7 +85,7 @@ async function measure(spec: object, load: Load): Promise<string> {
   const serve = `bin/flyball serve --port 0 --health-port 0 --confirmation none --upstream ${upstream}`;
   const script = `echo $$ > "$0/cgroup.procs" && exec ${serve} --policies "$HOME/policy.json" 2>&1`;
   const sidecar = spawn('sh', ['-c', script, String(cgroup)], {
-    env: { PATH: process.env['PATH'], HOME: folder },
+    env: { PATH: process.env.PATH, HOME: folder },
   });
   try {
     let output = '';

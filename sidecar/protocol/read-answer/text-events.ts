@@ -59,7 +59,8 @@ export class TextEvents {
 
   /** The offset from which `pattern` must match in the event at `end`; -1 if that is no text event. */
   private headEnd(piece: string, last: LastHead): number {
-    const { headPattern, end } = this;
+    const headPattern = this.headPattern;
+    const end = this.end;
     const head = last.text;
     if (headPattern === undefined) return end;
     if (head !== undefined && piece.slice(end, end + head.length) === head) return end + head.length;
