@@ -76,7 +76,7 @@ export class Forwarding implements ResponseHandler {
   /** Undefined once the answer has begun. */
   #sending: Sending | undefined;
   /** The lists of parts that dispatchers have got. They keep a request until its response ends, so these are emptied. */
-  readonly #lent: Buffer[][] = [];
+  readonly #sentParts: Buffer[][] = [];
   #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
   #transfer: Transfer | undefined;
@@ -143,7 +143,7 @@ export class Forwarding implements ResponseHandler {
       Buffer.isBuffer(body) && body.length > READ_AHEAD_BYTES && !this.#forwarded.upstream.isStdio;
     const parts = isLarge ? [body] : body;
     if (!Array.isArray(parts)) return request;
-    this.#lent.push(parts);
+    this.#sentParts.push(parts);
     return { ...request, body: parts };
   }
 
@@ -209,7 +209,7 @@ export class Forwarding implements ResponseHandler {
     const { forwarded: out, contentType, contentEncoding, contentLength } = readAnswerHeaders(fields);
     const { messages, upstream, createReader } = this.#forwarded;
     this.#sending = undefined;
-    for (const parts of this.#lent) parts.length = 0;
+    for (const parts of this.#sentParts) parts.length = 0;
     this.#state = 'answering';
     this.#status = status;
     this.#watched?.head(request, status, fields);
