@@ -13,6 +13,12 @@ const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 /** Smaller buffers come with enough objects to trigger collections by themselves. */
 const MIN_COUNTED_BYTES = 8 * 1_024;
 
+/**
+ * V8 shrinks the heap 8 s after its last full collection, and drops most optimized code with it. Agents pause longer
+ * than that for one tool call, so a sidecar that has seen large bodies waits this long.
+ */
+const SHRINK_DELAY_MS = 120_000;
+
 let uncollectedBytes = 0;
 let collect: NodeJS.GCFunction | undefined;
 
@@ -26,18 +32,16 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
   uncollectedBytes += length;
   if (uncollectedBytes < MAX_UNCOLLECTED_BYTES) return;
   uncollectedBytes = 0;
-  collect ??= exposeCollector();
+  collect ??= tuneCollector();
   collect({ type: 'minor' });
 }
 
-/**
- * Node exposes `gc` only to contexts created under this flag. The flag is reset, because cached code is valid only
- * under the original flags.
- */
-function exposeCollector(): NodeJS.GCFunction {
+/** Cached code is valid only under the original flags, so they are changed late: docs/adr/0053-memory-and-start.md. */
+function tuneCollector(): NodeJS.GCFunction {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
+  // Node exposes `gc` only to contexts created under this flag.
   setFlagsFromString('--expose-gc');
   const collector = process.getBuiltinModule('node:vm').runInNewContext('gc');
-  setFlagsFromString('--no-expose-gc');
+  setFlagsFromString(`--no-expose-gc --memory-reducer-delay-ms=${SHRINK_DELAY_MS}`);
   return collector;
 }
