@@ -4,13 +4,7 @@ import type { Steps } from '../../../runtime/slices.ts';
 import type { Item } from './json-scan.ts';
 import { MAX_RUN_BYTES, type Run, type RunFinder, type RunStart } from './known-runs.ts';
 
-export type PlacedRun = { readonly start: number; readonly run: Run };
-
-/** `valuesBefore` counts the values of the document before it. */
-export type ItemStart = RunStart & { readonly valuesBefore: number };
-
-/** A run that was recognized, or one new item. */
-type Piece = PlacedRun & { readonly isKnown: boolean };
+export type PlacedRun = RunStart & { readonly run: Run };
 
 /** Later items are read again each time. So the list takes about as much memory as its document, at most. */
 const MAX_ITEMS = 10_000;
@@ -19,15 +13,15 @@ const DOCUMENT_BYTES_PER_ITEM = 128;
 const MAX_GAP_BYTES = 256;
 
 export class ItemList {
-  /** By start offset. */
+  /** By start offset. The outliner fills it. */
   readonly items = new Map<number, Item>();
   /** The runs that were recognized, in order. */
   readonly runs: PlacedRun[] = [];
   readonly #finder: RunFinder;
-  /** Pieces with nothing but commas between them. */
-  readonly #rows: { readonly place: RunStart; readonly pieces: Piece[] }[] = [];
+  /** Neighbours in one list: either known runs, or new items as runs of one. */
+  readonly #rows: { readonly runs: PlacedRun[]; readonly isKnown: boolean; readonly startsList: boolean }[] =
+    [];
   #maxItems: number;
-  #valuesAfter = -1;
   #end = 0;
 
   constructor(finder: RunFinder, documentBytes: number) {
@@ -40,7 +34,7 @@ export class ItemList {
   }
 
   /** Adds the known run that starts here, if there is one. */
-  recognize(place: ItemStart): Run | undefined {
+  recognize(place: RunStart): Run | undefined {
     const run = this.#finder.find(place);
     if (run === undefined) return undefined;
     if (this.items.size + run.items.length > this.#maxItems + 1) {
@@ -48,97 +42,71 @@ export class ItemList {
       this.#maxItems = 0;
       return undefined;
     }
-    this.runs.push({ start: place.start, run });
-    this.#addPiece(place, run, true);
+    this.runs.push({ ...place, run });
+    this.#addToRow({ ...place, run }, true);
     return run;
   }
 
-  add(place: ItemStart, item: Item): void {
-    this.#addPiece(place, { bytes: item.bytes, items: [item], offsets: [0] }, false);
+  add(place: RunStart, item: Item): void {
+    this.items.set(place.start, item);
+    this.#addToRow({ ...place, run: { bytes: item.bytes, items: [item] } }, false);
   }
 
   /** Keeps runs for the new items, and joins known runs. Only what has come twice unchanged joins a long run. */
   *keep(): Steps {
-    for (const { place, pieces } of this.#rows) {
-      for (const group of toKeep(pieces, this.#finder.minBytes)) {
-        this.#finder.keep({ ...place, start: group[0]?.start ?? 0 }, joined(group));
+    for (const [at, { runs, isKnown, startsList }] of this.#rows.entries()) {
+      const isWholeList = startsList && this.#rows[at + 1]?.startsList !== false;
+      const groups = isKnown ? toJoin(runs, isWholeList) : toSplit(runs, this.#finder.minBytes, startsList);
+      for (const group of groups) {
+        const items = group.flatMap(({ run }) => run.items);
+        if (group[0]) this.#finder.keep(group[0], { bytes: spanOf(group[0], group.at(-1)), items });
         yield;
       }
     }
   }
 
-  #addPiece(place: ItemStart, run: Run, isKnown: boolean): void {
-    const { start, depth, valuesBefore } = place;
-    // Any other value between two items, also the start of another list, is counted.
-    const follows = valuesBefore === this.#valuesAfter && start - this.#end <= MAX_GAP_BYTES;
-    if (!follows || depth === 1 || this.#rows.at(-1)?.place.depth === 1)
-      this.#rows.push({ place, pieces: [] });
-    this.#rows.at(-1)?.pieces.push({ start, run, isKnown });
+  #addToRow(placed: PlacedRun, isKnown: boolean): void {
+    const { bytes, start, run } = placed;
+    const startsList =
+      start - this.#end > MAX_GAP_BYTES || bytes.toString('latin1', this.#end, start).trim() !== ',';
+    if (startsList || this.#rows.at(-1)?.isKnown !== isKnown)
+      this.#rows.push({ runs: [], isKnown, startsList });
+    this.#rows.at(-1)?.runs.push(placed);
     this.#end = start + run.bytes;
-    this.#valuesAfter = valuesBefore;
-    run.items.forEach((item, at) => {
-      this.items.set(start + (run.offsets[at] ?? 0), item);
-      this.#valuesAfter += item.values;
-    });
   }
-}
-
-/** The groups of a row that become runs. Known and new pieces are never in one group. */
-function toKeep(row: readonly Piece[], minBytes: number): Piece[][] {
-  const groups: Piece[][] = [];
-  for (let from = 0, to = 1; from < row.length; to += 1) {
-    const isKnown = row[from]?.isKnown;
-    if (row[to]?.isKnown === isKnown) continue;
-    const alike = row.slice(from, to);
-    groups.push(
-      ...(isKnown ? toJoin(alike, alike.length === row.length) : toSplit(alike, minBytes, from === 0)),
-    );
-    from = to;
-  }
-  return groups;
 }
 
 /**
  * Joins a run with all that follow once they take it past a power of two. So n bytes have about log n runs, and the
  * shorter runs stay known under their own keys, for a history that is edited later. A list without news becomes one run.
  */
-function toJoin(pieces: readonly Piece[], isWholeList: boolean): Piece[][] {
-  const from = pieces.findIndex(({ run }, at) => {
-    const bytes = spanOf(pieces[at], pieces.at(-1));
-    const grows = isWholeList ? bytes > run.bytes : Math.clz32(bytes) < Math.clz32(run.bytes);
+function toJoin(runs: readonly PlacedRun[], isWholeList: boolean): PlacedRun[][] {
+  const from = runs.findIndex((first) => {
+    const bytes = spanOf(first, runs.at(-1));
+    const grows = isWholeList ? bytes > first.run.bytes : Math.clz32(bytes) < Math.clz32(first.run.bytes);
     return grows && bytes <= MAX_RUN_BYTES;
   });
-  return from < 0 ? [] : [pieces.slice(from)];
+  return from < 0 ? [] : [runs.slice(from)];
 }
 
 /**
  * Splits new items into runs that double in length from the end, where agents move their cache marks. A short rest at
  * the start of a list is left out, because agents put there what changes with each call.
  */
-function toSplit(pieces: readonly Piece[], minBytes: number, startsList: boolean): Piece[][] {
-  const groups: Piece[][] = [];
+function toSplit(items: readonly PlacedRun[], minBytes: number, startsList: boolean): PlacedRun[][] {
+  const groups: PlacedRun[][] = [];
   let wanted = minBytes;
-  let to = pieces.length;
+  let to = items.length;
   for (let from = to - 1; from >= 0; from -= 1) {
-    const bytes = spanOf(pieces[from], pieces[to - 1]);
-    if (bytes < wanted && (from > 0 || bytes < minBytes)) continue;
-    groups.push(pieces.slice(from, to));
+    if (spanOf(items[from], items[to - 1]) < (from === 0 ? minBytes : wanted)) continue;
+    groups.push(items.slice(from, to));
     wanted = Math.min(2 * wanted, MAX_RUN_BYTES / 2);
     to = from;
   }
-  if (!startsList) groups.push([...pieces.slice(0, to), ...(groups.pop() ?? [])]);
+  if (!startsList) groups.push([...items.slice(0, to), ...(groups.pop() ?? [])]);
   return groups;
 }
 
-function spanOf(first: Piece | undefined, last: Piece | undefined): number {
+function spanOf(first: PlacedRun | undefined, last: PlacedRun | undefined): number {
   return first && last ? last.start + last.run.bytes - first.start : 0;
-}
-
-function joined(pieces: readonly Piece[]): Run {
-  const first = pieces[0]?.start ?? 0;
-  return {
-    bytes: spanOf(pieces[0], pieces.at(-1)),
-    items: pieces.flatMap(({ run }) => run.items),
-    offsets: pieces.flatMap(({ start, run }) => run.offsets.map((offset) => start - first + offset)),
-  };
 }

@@ -1,18 +1,12 @@
 // Indexes the long parts of a large JSON document, in steps. With this outline, a scan can skip any value quickly.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { ItemList, type ItemStart, type PlacedRun } from './item-list.ts';
-import { type Item, JsonScan, type LongPart, MAX_DEPTH } from './json-scan.ts';
+import { ItemList, type PlacedRun } from './item-list.ts';
+import { JsonScan, type KnownParts, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
-import type { RunFinder } from './known-runs.ts';
+import type { RunFinder, RunStart } from './known-runs.ts';
 
-export type JsonOutline = {
-  /** Every part longer than this is listed, up to the first syntax error. */
-  readonly stepBytes: number;
-  /** The long parts, by start offset. */
-  readonly parts: ReadonlyMap<number, LongPart>;
-  /** The items by start offset; undefined unless the outline was made with a finder. */
-  readonly items: ReadonlyMap<number, Item> | undefined;
+export type JsonOutline = KnownParts & {
   /** The runs of items that earlier documents had, in order. */
   readonly runs: readonly PlacedRun[];
 };
@@ -28,8 +22,6 @@ const MIN_RECOGNIZED_BYTES = 64 * 1_024;
 
 /** A new string of this size is listed too, so that a scan need not look for its end again. */
 const MIN_LISTED_BYTES = 1_024;
-
-const NO_PARTS: Item['parts'] = [];
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -95,7 +87,9 @@ class Outliner {
   readonly #open: OpenContainer[] = [];
   readonly #list: ItemList | undefined;
   /** The new item that is being read, with its long parts so far. */
-  #item: { readonly place: ItemStart; readonly parts: [number, LongPart][] } | undefined;
+  #item:
+    | { readonly place: RunStart; readonly valuesBefore: number; readonly parts: [number, LongPart][] }
+    | undefined;
   #pos: number;
   #values = 0;
   #expected: Expected = 'value';
@@ -143,41 +137,37 @@ class Outliner {
   #takeKnownRun(): boolean {
     const list = this.#list;
     if (list === undefined || list.isFull || !this.#isAtItem()) return false;
-    const start = this.#pos;
-    const place = { bytes: this.#bytes, start, depth: this.#open.length, valuesBefore: this.#values };
+    const place = { bytes: this.#bytes, start: this.#pos, depth: this.#open.length };
     const run = list.recognize(place);
     if (run === undefined) {
-      this.#item = { place, parts: [] };
+      this.#item = { place, valuesBefore: this.#values, parts: [] };
       return false;
     }
-    run.items.forEach(({ values, parts }, at) => {
-      const from = start + (run.offsets[at] ?? 0);
-      for (const [offset, part] of parts) this.#parts.set(from + offset, { ...part, end: from + part.end });
-      this.#values += values;
-    });
-    this.#pos += run.bytes;
+    for (const item of run.items) {
+      while (!startsItem(this.#bytes[this.#pos])) this.#pos += 1;
+      const from = this.#pos;
+      list.items.set(from, item);
+      for (const [offset, part] of item.parts)
+        this.#parts.set(from + offset, { ...part, end: from + part.end });
+      this.#values += item.values;
+      this.#pos += item.bytes;
+    }
     this.#expected = 'comma';
     return true;
   }
 
   #isAtItem(): boolean {
-    const byte = this.#bytes[this.#pos];
     const open = this.#open;
     const isField = open[0]?.element === 'key' && open.length === (open[1]?.element === 'value' ? 2 : 1);
     const isValue = this.#expected === 'value' || this.#expected === 'first item';
-    return isField && isValue && (byte === OPEN_OBJECT || byte === QUOTE);
+    return isField && isValue && startsItem(this.#bytes[this.#pos]);
   }
 
   /** Called after each value. */
   #closeItem(end: number): void {
     if (this.#item?.place.depth !== this.#open.length) return;
-    const { place, parts } = this.#item;
-    const values = this.#values - place.valuesBefore;
-    this.#list?.add(place, {
-      bytes: end - place.start,
-      values,
-      parts: parts.length === 0 ? NO_PARTS : parts,
-    });
+    const { place, valuesBefore, parts } = this.#item;
+    this.#list?.add(place, { bytes: end - place.start, values: this.#values - valuesBefore, parts });
     this.#item = undefined;
   }
 
@@ -304,6 +294,10 @@ function tokenEnd(bytes: Buffer, start: number): number {
   if (isPunctuation(byte)) return start + 1;
   const end = byte <= SPACE ? spaceEnd(bytes, start, bytes.length) : scalarEnd(bytes, start, bytes.length);
   return end > start ? end : MALFORMED;
+}
+
+function startsItem(byte: number | undefined): boolean {
+  return byte === OPEN_OBJECT || byte === QUOTE;
 }
 
 function isPunctuation(byte: number): boolean {

@@ -76,11 +76,14 @@ export type Item = {
   readonly parts: readonly (readonly [start: number, part: LongPart])[];
 };
 
-/** The fields of a `JsonOutline` that a scan uses: the long parts and items by start offset, and the bytes of one step. */
+/** What a scan uses of a `JsonOutline`. */
 export type KnownParts = {
-  readonly parts: ReadonlyMap<number, LongPart>;
-  readonly items: ReadonlyMap<number, Item> | undefined;
+  /** Every part longer than this is listed, up to the first syntax error. */
   readonly stepBytes: number;
+  /** The long parts, by start offset. */
+  readonly parts: ReadonlyMap<number, LongPart>;
+  /** The items by start offset; undefined unless the outline was made with a finder. */
+  readonly items: ReadonlyMap<number, Item> | undefined;
 };
 
 /**
@@ -271,11 +274,9 @@ export class JsonScan {
   /** Like `walk`, but in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
     const item = this.peekItem();
-    if (!this.recall(visitor, item)) yield* this.walkAndLearn(visitor, item);
-  }
-
-  private *walkAndLearn(visitor: JsonVisitor, item: Item | undefined): Steps {
-    if (this.isLongContainer() || this.startsWithItem()) yield* this.walkElements(visitor, undefined);
+    if (item !== undefined && visitor.recall?.(item, this.pos) && this.pass(item, item.values)) return;
+    const isList = this.bytes[this.pos] === OPEN_ARRAY && this.outline?.items?.has(this.pos + 1);
+    if (this.isLongContainer() || isList) yield* this.walkElements(visitor, undefined);
     else this.walk(visitor);
     if (item !== undefined) visitor.learn?.(item);
   }
@@ -290,12 +291,12 @@ export class JsonScan {
     if (this.values > MAX_VALUES) this.fail(TOO_MANY);
     visitor.open(this.pos);
     this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
-    while (isArray ? this.nextItem() : this.walkKey(visitor)) {
-      const item = this.peekItem();
-      const isLong = this.isLongContainer();
+    while (isArray ? this.nextItem() : this.nextKey()) {
+      if (!isArray) visitor.key(this.keyFrom, this.keyTo);
+      const isLongOrItem = this.isLongContainer() || this.peekItem() !== undefined;
       const start = this.pos;
-      if (!isLong && item === undefined) this.walk(visitor);
-      else if (!this.recall(visitor, item)) yield* this.walkAndLearn(visitor, item);
+      if (isLongOrItem) yield* this.walkInSteps(visitor);
+      else this.walk(visitor);
       bounds?.push(start, this.pos);
       if (this.isDue()) yield;
     }
@@ -306,20 +307,6 @@ export class JsonScan {
   atEnd(): boolean {
     if (this.peek() !== END) this.fail(NOT_JSON);
     return this.problem === undefined;
-  }
-
-  private walkKey(visitor: JsonVisitor): boolean {
-    if (!this.nextKey()) return false;
-    visitor.key(this.keyFrom, this.keyTo);
-    return true;
-  }
-
-  private recall(visitor: JsonVisitor, item: Item | undefined): boolean {
-    return item !== undefined && visitor.recall?.(item, this.pos) === true && this.pass(item, item.values);
-  }
-
-  private startsWithItem(): boolean {
-    return this.bytes[this.pos] === OPEN_ARRAY && this.outline?.items?.has(this.pos + 1) === true;
   }
 
   // The methods below keep the position in locals, which is twice as fast as in a field. The offset that each returns

@@ -4,23 +4,13 @@ import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSaf
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Item } from './json-scan.ts';
 
-/** Items that follow each other in one list, each with its offset in the run. */
-export type Run = {
-  readonly bytes: number;
-  readonly items: readonly Item[];
-  readonly offsets: readonly number[];
-};
+/** Items with nothing but commas and white space between them. */
+export type Run = { readonly bytes: number; readonly items: readonly Item[] };
 
 /** Where a run stands. `depth` is the number of containers around it. */
 export type RunStart = { readonly bytes: Buffer; readonly start: number; readonly depth: number };
 
-type Kept = {
-  readonly run: Run;
-  readonly scope: string;
-  readonly depth: number;
-  readonly tag: Buffer;
-  readonly weight: number;
-};
+type Kept = { readonly run: Run; readonly scope: string; readonly tag: Buffer; readonly weight: number };
 
 /** The digest of a run this long takes half a millisecond. */
 export const MAX_RUN_BYTES = 2 * 2 ** 20;
@@ -35,14 +25,14 @@ const SAMPLE_BYTES = 8;
 const EDGE_BYTES = 128;
 /** After so many wrong candidates, the rest of a document is read in full. */
 const MAX_MISTAKES = 16;
-const NONCE = Buffer.alloc(12);
+const NONCE_BYTES = 12;
 
 /**
  * The runs that were used last, of all callers.
  *
- * Sampled bytes only find a candidate. It counts if its scope, its depth and the GMAC of all its bytes are equal.
- * GMAC is 15 times as fast as SHA-256 on a CPU without SHA instructions. One nonce serves, because neither the key nor a
- * tag ever leaves this object: two inputs of at most MAX_RUN_BYTES then agree with a chance below 2^-110.
+ * Sampled bytes only find a candidate. It counts if its scope and the GMAC of all its bytes are equal. GMAC is 15 times
+ * as fast as SHA-256 on a CPU without SHA instructions. The nonce is the depth. It may repeat, because neither the key
+ * nor a tag ever leaves this object: two inputs of at most MAX_RUN_BYTES then agree with a chance below 2^-110.
  */
 export class KnownRuns {
   readonly minBytes: number;
@@ -71,7 +61,7 @@ export class KnownRuns {
           const kept = this.#kept.get(key);
           if (kept?.scope !== scope) continue;
           this.#remove(key);
-          if (this.#isAt(place, kept)) return this.#add(key, kept);
+          if (timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) return this.#add(key, kept);
           mistakes += 1;
         }
         return undefined;
@@ -81,7 +71,7 @@ export class KnownRuns {
         if (key === undefined || run.bytes > MAX_RUN_BYTES) return;
         const weight = run.items.reduce((sum, { parts }) => sum + 1 + parts.length, runWeight);
         this.#remove(key);
-        this.#add(key, { run, scope, depth: place.depth, tag: this.#tagOf(place, run), weight });
+        this.#add(key, { run, scope, tag: this.#tagOf(place, run), weight });
       },
     };
   }
@@ -103,13 +93,9 @@ export class KnownRuns {
     return keys;
   }
 
-  #isAt(place: RunStart, { depth, tag, run }: Kept): boolean {
-    return depth === place.depth && timingSafeEqual(tag, this.#tagOf(place, run));
-  }
-
-  #tagOf({ bytes, start }: RunStart, run: Run): Buffer {
+  #tagOf({ bytes, start, depth }: RunStart, run: Run): Buffer {
     this.#key ??= createSecretKey(randomBytes(16));
-    const cipher = createCipheriv('aes-128-gcm', this.#key, NONCE);
+    const cipher = createCipheriv('aes-128-gcm', this.#key, Buffer.allocUnsafe(NONCE_BYTES).fill(depth));
     cipher.setAAD(bytes.subarray(start, start + run.bytes)).final();
     return cipher.getAuthTag();
   }

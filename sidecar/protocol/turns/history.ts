@@ -4,7 +4,7 @@ import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
-import type { Item, JsonScan } from '../json/json-scan.ts';
+import type { JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
 import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 
@@ -13,9 +13,6 @@ import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
  * turn.
  */
 export const MAX_FIRST_ITEMS = 8;
-
-/** The items that are known to be no answer of the model. */
-const ofAgent = new WeakSet<Item>();
 
 export class History {
   /** The body is too long for one step. */
@@ -47,19 +44,11 @@ export class History {
     return this.#scan.bytes.subarray(this.#startAt(at), this.#endAt(at));
   }
 
-  /** Whether an earlier request has shown that the item is no answer. */
-  isOfAgentAt(at: number): boolean {
-    const item = this.#scan.outline?.items?.get(this.#startAt(at));
-    return item !== undefined && ofAgent.has(item);
-  }
-
   *piecesAt(at: number): Steps<ConversationPiece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
     const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));
     const pieces = this.dialect.piecesOf(item);
-    const read = this.#scan.outline?.items?.get(this.#startAt(at));
-    if (read !== undefined && !pieces.some(isOfAnswer)) ofAgent.add(read);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
     return pieces;
@@ -81,10 +70,6 @@ export class History {
   #endAt(at: number): number {
     return this.#bounds[2 * at + 1] ?? 0;
   }
-}
-
-export function isOfAnswer({ kind }: ConversationPiece): boolean {
-  return kind === 'call' || kind === 'answer';
 }
 
 function withNote(

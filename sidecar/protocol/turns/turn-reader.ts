@@ -10,7 +10,7 @@ import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';
-import { History, isOfAnswer, MAX_FIRST_ITEMS } from './history.ts';
+import { History, MAX_FIRST_ITEMS } from './history.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** The most pieces that are read for the last turn. */
@@ -74,9 +74,8 @@ function* lastTurn(history: History): Steps<{ answer: ConversationPiece[]; added
   const answer: ConversationPiece[] = [];
   const added: ConversationPiece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
-    if (answer.length > 0 && history.isOfAgentAt(at)) break;
     const pieces = yield* history.piecesAt(at);
-    const isAnswer = pieces.some(isOfAnswer);
+    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
     if (!isAnswer && answer.length > 0) break;
     if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
       return { answer: [], added: [] };
