@@ -15,7 +15,7 @@ export function watching(action: string, rest = ''): string {
   return `apiVersion: flyball.dev/v1alpha1\nkind: ClusterRateLimitPolicy\nmetadata: {name: no-loops}\nspec:\n  anomaly: {action: ${action}}\n${rest}`;
 }
 
-const ITEMS: Record<Api, (step: Step, id: string, isLast: boolean) => object[]> = {
+export const ITEMS: Record<Api, (step: Step, id: string, isLast: boolean) => object[]> = {
   anthropic: ({ args, result, isFailure }, id, isLast) => [
     { role: 'assistant', content: [{ type: 'tool_use', id, name: 'process_log', input: args }] },
     {
