@@ -38,7 +38,7 @@ export type DecodedBody =
  * Text compresses 3 to 20 times. A body that expands more than 100 times is a decompression bomb, unless it stays
  * small.
  */
-const MAX_RATIO = 100;
+export const MAX_RATIO = 100;
 const SMALL_REQUEST_BYTES = 65_536;
 /**
  * The answer of a model that repeats itself up to its cap compresses a thousand times. It is also the most expensive

@@ -4,6 +4,7 @@ import { hashString } from '../../../core/common/hash-string.ts';
 import { unavailable } from '../../../core/decide/deny.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { denial } from '../../call/denials.ts';
+import { MAX_RATIO, maxDecodedBytes } from '../../protocol/content-encoding.ts';
 
 /** Denies an upgrade or CONNECT, whose traffic cannot be metered. `protocol` is the requested protocol. */
 export function upgradeNotForwarded(protocol: string | undefined): Denial {
@@ -28,9 +29,12 @@ export function unknownRoute(detail: string): Denial {
   return denial('INVALID', 'UNKNOWN_ROUTE', detail);
 }
 
-/** Denies a body larger than `maxBytes`, as sent or as decoded, when a limit needs its content. */
-export function bodyTooLarge(maxBytes: number): Denial {
-  const detail = `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
+/** Denies a body that is too large to read, when a limit needs its content. `sentBytes` is its compressed size. */
+export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
+  const detail =
+    maxDecodedBytes(sentBytes, maxBytes) < maxBytes
+      ? `The compressed request body expands more than ${MAX_RATIO} times, so its tokens cannot be counted for a limit: send it uncompressed.`
+      : `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
