@@ -138,7 +138,7 @@ function overHttp(sending: Sending, end: (ending: Ending) => void): void {
     if (statusCode === 200) socket.write('\x16hello');
   });
   sent.setNoDelay(true);
-  sent.end(call.via === 'tunnel' ? undefined : JSON.stringify(body));
+  sent.end(call.via === 'tunnel' ? undefined : JSON.stringify(body).padEnd(call.isLarge ? 3e6 : 0));
 }
 
 function overSocket(sending: Sending, end: (ending: Ending) => void): void {

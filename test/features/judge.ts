@@ -499,8 +499,7 @@ function hasCause(
     APPROVAL_DENIED: () => some((_, use) => noes.some(({ subject }) => isAbout(subject, call, use))),
     // The arguments of a tunnel cannot be read. All others can.
     ARGUMENT_NOT_SUMMED: () => call.via === 'tunnel',
-    // All bodies of a scenario together are far below the least memory for bodies.
-    TOO_MUCH_HELD: () => false,
+    TOO_MUCH_HELD: () => story.trips.some((other) => other !== trip && other.call.isLarge),
     SHUTTING_DOWN: () => story.has(['shutdown'], 0, ended?.at ?? at),
   };
   return causes[reason]?.();

@@ -86,6 +86,8 @@ export type Call = {
   /** How long the upstream takes for its head, and then for the rest. */
   thinkMs?: number;
   restMs?: number;
+  /** Its body has 3 MB more. Of those, one at a time can be read. */
+  isLarge?: true;
   /** The upstream answers 503. */
   fails?: true;
   /** Retries a denial after its wait; also repeats a call that passed; retries too early; sends a history that grows without news. */

@@ -157,6 +157,8 @@ class World {
       },
       parts: {
         confirmation: { kind: 'none' },
+        // The least budget for bodies: 16 MiB.
+        memoryLimitBytes: 1,
         // The file is polled, which is slow.
         stopFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
       },
