@@ -25,11 +25,34 @@ const ALL_RULES = {
   anomaly: { action: 'Alert' },
 };
 
-/** Answers with the start of a stream, which stays open. */
+const toEvent = (delta: object) => `data: ${JSON.stringify({ choices: [{ index: 0, delta }] })}\n\n`;
+const toCall = (name: string | undefined, text: string) => ({
+  tool_calls: [{ index: 0, id: name, type: 'function', function: { name, arguments: text } }],
+});
+const whole = Buffer.from(
+  JSON.stringify({ choices: [{ index: 0, message: toCall('read_file', `"${'a'.repeat(30e6)}"`) }] }),
+);
+const STREAM = { 'content-type': 'text/event-stream' };
+const piece = 'a'.repeat(1_000);
+
+/** Answers of 30 MB. A request names one in the header `answer`. */
+const ANSWERS: Record<string, [Record<string, string>, Buffer]> = {
+  whole: [{ 'content-type': 'application/json' }, whole],
+  compressed: [{ 'content-type': 'application/json', 'content-encoding': 'gzip' }, gzipSync(whole)],
+  'streamed text': [STREAM, Buffer.from(toEvent({ content: piece }).repeat(28_500))],
+  'streamed call': [
+    STREAM,
+    Buffer.from(toEvent(toCall('read_file', '')) + toEvent(toCall(undefined, piece)).repeat(27_000)),
+  ],
+};
+
+/** By default it answers with the start of a stream, which stays open. */
 const provider = createServer((incoming, response) => {
   incoming.resume().on('end', () => {
-    response.writeHead(200, { 'content-type': 'text/event-stream' });
-    response.write('data: {"choices":[{"index":0,"delta":{"content":"a"}}]}\n\n');
+    const [headers, body] = ANSWERS[String(incoming.headers.answer)] ?? [STREAM];
+    response.writeHead(200, headers);
+    if (body === undefined) response.write(toEvent({ content: 'a' }));
+    else response.end(body);
   });
 }).listen(0, '127.0.0.1');
 await once(provider, 'listening');
@@ -46,12 +69,14 @@ function chatOf(bytes: number): Buffer {
   );
 }
 
-/** Resolves to the status and the reason. The answer stays open. */
+/** Resolves to the status and the reason. It waits for the end only of one of `ANSWERS`. */
 function post(url: string, body: Buffer, headers: Record<string, string> = {}): Promise<string> {
   return new Promise((resolve) => {
     request(url, { method: 'POST', agent: false, headers }, (response) => {
-      response.resume().on('error', () => undefined);
-      resolve(`${response.statusCode} ${response.headers['flyball-reason'] ?? ''}`.trim());
+      const outcome = `${response.statusCode} ${response.headers['flyball-reason'] ?? ''}`.trim();
+      response.resume().on('error', ({ message }) => resolve(message));
+      if (headers.answer === undefined) resolve(outcome);
+      else response.on('end', () => resolve(outcome));
     })
       .on('error', ({ message }) => resolve(message))
       .end(body);
@@ -124,6 +149,11 @@ const ROWS: Record<string, () => Promise<string>> = {
   '50 x 30 MB at once, all rules, gzip': () =>
     measure(ALL_RULES, atOnce(50, gzipSync(large, { level: 1 }), { 'content-encoding': 'gzip' })),
 };
+for (const answer of Object.keys(ANSWERS)) {
+  const calls = answer.startsWith('streamed') ? 20 : 50;
+  ROWS[`${calls} answers of 30 MB at once, ${answer}`] = () =>
+    measure(ALL_RULES, atOnce(calls, chatOf(1_000), { answer }));
+}
 for (const [name, row] of Object.entries(ROWS))
   if (name.includes(only)) console.log(`${name}: ${await row()}`);
 provider.close().closeAllConnections();

@@ -59,7 +59,11 @@ export class TaskRouter {
       const intent = toIntent(body);
       if (intent === undefined) startCall(messages);
       else if (intent.kind === 'edit') {
-        const response = new EditedResponse(messages.response, intent.edit, MAX_RESULT_BYTES, intent.mends);
+        const response = new EditedResponse(messages.response, {
+          edit: intent.edit,
+          maxBytes: MAX_RESULT_BYTES,
+          mends: intent.mends,
+        });
         startCall({ ...messages, request: toCallHead(messages.request), response });
       } else {
         // The call of a task has a body of its own.

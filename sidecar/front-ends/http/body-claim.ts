@@ -1,10 +1,11 @@
-// One request's part of the memory for bodies (body-memory.ts), from before its body is read until it is released.
+// One request's part of the memory for bodies (body-memory.ts), from before its body is read until its answer is sent.
 
 import type { Call } from '../../../core/call/call.ts';
 import { subjectOf } from '../../../core/call/subject.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { stopping } from '../../call/denials.ts';
 import { maxDecodedBytes } from '../../protocol/content-encoding.ts';
+import { type AnswerRoom, COPIES } from '../../protocol/response/answer-room.ts';
 import { fieldValue, sizeOf } from '../../transport/http1/fields.ts';
 import { type BodyGate, READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
@@ -12,10 +13,7 @@ import type { Claim, Claimant } from './body-memory.ts';
 import { tooMuchHeld } from './http-denials.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
-/** A body that is read or edited counts this many times: as it came, as parsed values, as edited parts, and as sent. */
-const COPIES = 4;
-
-/** While others wait, a sender gets this many seconds to start, and this many more for all that it has reserved. */
+/** While others wait, a client gets this many seconds to start, and this many more to send or read all its bytes. */
 const STARTING_SECONDS = 2;
 const SENDING_SECONDS = 10;
 
@@ -36,15 +34,18 @@ type ClaimHost = {
   deny(denial: Denial): void;
 };
 
-export class BodyClaim implements BodyGate, Claimant {
+export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   readonly #context: ProxyContext;
   readonly #messages: Messages;
   #host: ClaimHost;
   #claim: Claim | undefined;
+  #answer: Claim | undefined;
+  #isOver = false;
   #deadline: NodeJS.Timeout | undefined;
   /** The size that is reserved for a body that is still being read; 0 at other times. */
   #expectedBytes = 0;
   #pressedSeconds = 0;
+  #unreadSeconds = 0;
   #keptBytes = 0;
   #work: Promise<unknown> | undefined;
   /** Set while the body is spare. */
@@ -118,6 +119,23 @@ export class BodyClaim implements BodyGate, Claimant {
     this.#drop = drop;
   }
 
+  keepAnswer(bytes: number): void {
+    const { bodyMemory } = this.#context;
+    const isSmall = this.#isOver || bytes <= COPIES * READ_AHEAD_BYTES;
+    if (isSmall) bodyMemory.release(this.#answer);
+    this.#answer = isSmall ? undefined : bodyMemory.countAnswer(this, bytes, this.#answer);
+  }
+
+  mayGrow(resume: () => void): boolean {
+    return this.#answer === undefined || this.#context.bodyMemory.mayGrow(this.#answer, resume);
+  }
+
+  /** Call this when nothing refers to the answer any more. */
+  endAnswer(): void {
+    this.#isOver = true;
+    this.keepAnswer(0);
+  }
+
   release(): void {
     this.#expectedBytes = 0;
     if (this.#claim === undefined) return;
@@ -153,7 +171,9 @@ export class BodyClaim implements BodyGate, Claimant {
   }
 
   pressed(): void {
-    const { body } = this.#messages;
+    const { body, response } = this.#messages;
+    this.#unreadSeconds = this.#answer && response.isBehind ? this.#unreadSeconds + 1 : 0;
+    if (this.#unreadSeconds > STARTING_SECONDS + SENDING_SECONDS) response.destroy();
     if (this.#expectedBytes === 0 || body.isComplete) return;
     this.#pressedSeconds += 1;
     const dueBytes = (this.#expectedBytes * (this.#pressedSeconds - STARTING_SECONDS)) / SENDING_SECONDS;

@@ -1,8 +1,8 @@
 // The one budget for the memory that bodies take in a sidecar. All calls in a sidecar have the same priority, so the
 // caller that uses the least is served first, and the one that uses the most gives way first.
 //
-// Invariant: a claim that waits has no part of the budget, and one that has a part never waits for more. So claims
-// cannot block each other.
+// Invariant: a request that waits has no part of the budget, and one that has a part never waits for more. An answer
+// does, but the largest waits only for claims that end without it. So claims cannot block each other.
 
 import type { FairnessSubject } from '../../../core/call/subject.ts';
 
@@ -35,7 +35,7 @@ export interface Claimant {
   subject(): FairnessSubject;
   /** The claim has ended, because its memory is needed or it may not wait. */
   evicted(): void;
-  /** Called every second while other claims wait. */
+  /** Called every second while claims wait. */
   pressed?(): void;
 }
 
@@ -55,6 +55,9 @@ export class BodyMemory {
   /** Both oldest first. */
   readonly #claims = new Set<Claim>();
   readonly #waiting = new Set<Claim>();
+  /** The claims that are answers, and those of them that are paused, with what resumes them. */
+  readonly #answers = new Set<Claim>();
+  readonly #paused = new Map<Claim, () => void>();
   #bytes = 0;
   #isDue = false;
   #isDraining = false;
@@ -87,9 +90,27 @@ export class BodyMemory {
     return claim;
   }
 
+  /** Counts the most that an answer has taken, so that the largest stays the largest. It is never evicted. */
+  countAnswer(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
+    this.#answers.add(claim);
+    this.#bytes -= claim.bytes;
+    claim.bytes = Math.max(claim.bytes, this.#capped(bytes));
+    this.#take(claim);
+    return claim;
+  }
+
+  /** Whether more of an answer may be read. If not, `resume` is called when it is time to ask again. */
+  mayGrow(answer: Claim, resume: () => void): boolean {
+    const mayGrow = this.#bytes <= this.#maxBytes / 2 || this.#growing().has(answer);
+    if (!mayGrow) this.#paused.set(answer, resume);
+    return mayGrow;
+  }
+
   /** Ends a claim, unless it has ended. */
   release(claim: Claim | undefined): void {
     if (claim === undefined) return;
+    this.#answers.delete(claim);
+    this.#paused.delete(claim);
     if (this.#claims.delete(claim)) this.#bytes -= claim.bytes;
     else this.#waiting.delete(claim);
     claim.claimant = undefined;
@@ -99,13 +120,26 @@ export class BodyMemory {
 
   /** Call this every second. */
   tick(): void {
-    if (this.#waiting.size > 0) for (const { claimant } of [...this.#claims]) claimant?.pressed?.();
+    if (this.#isPressed) for (const claimant of claimantsOf(this.#claims)) claimant?.pressed?.();
   }
 
   /** Evicts the claims that wait, because the process is shutting down. Later ones do not wait. */
   drain(): void {
     this.#isDraining = true;
     this.#balanceSoon();
+  }
+
+  get #isPressed(): boolean {
+    return this.#waiting.size + this.#paused.size > 0;
+  }
+
+  /** Answers share half of the budget. Beyond it only the largest goes on, so that it ends and makes room. */
+  #growing(): ReadonlySet<Claim> {
+    const answers = [...this.#answers];
+    const fits = this.#evictSpare(0);
+    if (fits && sumOf(answers) <= this.#maxBytes / 2) return this.#answers;
+    const mustWait = !fits && claimantsOf(this.#inUse('busy')).size > claimantsOf(answers).size;
+    return new Set(mustWait ? [] : answers.sort((a, b) => b.bytes - a.bytes).slice(0, 1));
   }
 
   #capped(bytes: number): number {
@@ -120,7 +154,7 @@ export class BodyMemory {
 
   /** Deferred, because the governor may be waking the very call that must give way. */
   #balanceSoon(): void {
-    if (this.#isDue || (this.#waiting.size === 0 && this.#bytes <= this.#maxBytes)) return;
+    if (this.#isDue || (!this.#isPressed && this.#bytes <= this.#maxBytes)) return;
     this.#isDue = true;
     queueMicrotask(() => {
       try {
@@ -128,6 +162,9 @@ export class BodyMemory {
       } finally {
         this.#isDue = false;
       }
+      const growing = this.#paused.size > 0 ? this.#growing() : this.#answers;
+      for (const [answer, resume] of [...this.#paused])
+        if (growing.has(answer) && this.#paused.delete(answer)) resume();
     });
   }
 
@@ -214,6 +251,10 @@ export class BodyMemory {
 
 function sumOf(claims: readonly Claim[]): number {
   return claims.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+function claimantsOf(claims: Iterable<Claim>): Set<Claim['claimant']> {
+  return new Set(Array.from(claims, ({ claimant }) => claimant));
 }
 
 function subjectOfClaim(claim: Claim): FairnessSubject | undefined {

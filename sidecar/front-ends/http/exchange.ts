@@ -91,7 +91,10 @@ export class Exchange implements OpenCall {
 
   /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
   start(ended: () => void): void {
-    this.#ended = ended;
+    this.#ended = () => {
+      this.#body.endAnswer();
+      ended();
+    };
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
     this.#request.caller.verify((denial) => {
       if (denial !== undefined) this.#deny(denial);
@@ -142,7 +145,7 @@ export class Exchange implements OpenCall {
     if (isUnreadable && governor.active.readsToolCallsInAnswers) toolServers.warnOfUnreadModel(upstream);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
-    this.#request.readTool(pathNames, earlier, ({ calls, message, denial, answer }, body) => {
+    this.#request.readTool(pathNames, earlier, this.#body, ({ calls, message, denial, answer }, body) => {
       this.#earlyCancellations = undefined;
       if (this.#ended === undefined) return;
       if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
@@ -168,6 +171,7 @@ export class Exchange implements OpenCall {
     this.#model = new ModelCall(this.#context, this.#request, endpoint, {
       decide: (read, extras) => this.#decide(read, extras),
       deny: (denial) => this.#deny(denial),
+      room: this.#body,
       mayCopy: (bytes) => this.#ended !== undefined && this.#body.mayCopy(bytes),
       fail: (denial) => {
         const answer = this.#forwarding?.reject(denial, this.#response.hasBegun);

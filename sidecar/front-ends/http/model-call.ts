@@ -5,7 +5,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import type { SubmittedCalls } from '../../call/admission.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
-import { ModelTurn } from '../../steps/model-tools/model-turn.ts';
+import { ModelTurn, type TurnHost } from '../../steps/model-tools/model-turn.ts';
 import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
@@ -28,13 +28,9 @@ export type ReadExtras = Pick<SubmittedCalls, 'readAgain'> &
   };
 
 /** The exchange that a model call belongs to. After it has ended, it ignores every call. */
-export type ModelCallHost = {
+export type ModelCallHost = Pick<TurnHost, 'room' | 'mayCopy' | 'fail'> & {
   decide(read: ReadRequest, extras?: ReadExtras): void;
   deny(denial: Denial): void;
-  /** See `BodyClaim.mayCopy`. */
-  mayCopy(bodyBytes: number): boolean;
-  /** Responds with the denial instead of the upstream's answer, or destroys the response if it has started. */
-  fail(denial: Denial): void;
 };
 
 export class ModelCall {
@@ -191,7 +187,7 @@ export class ModelCall {
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
     // The rule that forbids the call might not match if the body were known, for example its model.
     if (isForbidden && governor.active.stopOf(request.call) === undefined)
-      this.#host.deny(bodyTooLarge(maxBodyBytes));
+      this.#host.deny(bodyTooLarge(maxBodyBytes, body?.length));
     else this.#host.decide(read);
   }
 
@@ -207,6 +203,7 @@ export class ModelCall {
       isFetched: this.#isFetched,
       toCaller: () => this.#request.toModelCaller(this.#facts),
       ask: (toBody) => this.#askAgain(toBody),
+      room: this.#host.room,
       mayCopy: this.#host.mayCopy,
       fail: this.#host.fail,
     });

@@ -12,6 +12,7 @@ import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
 import { ownServerFlag } from '../../protocol/own-server.ts';
 import type { CallFacts, HttpResponse, Protocol } from '../../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { toTier } from '../../protocol/tier.ts';
 import { unmeteredRouteAt } from '../../protocol/unmetered-routes.ts';
@@ -83,8 +84,13 @@ export class ProxiedRequest {
   }
 
   /** Reads the body as a request to a tool server, and replaces an earlier reading. See `ToolServers.read`. */
-  readTool(pathNames: readonly string[], earlier: ToolBody | undefined, done: ToolRead): void {
-    const { toolServers, tracing, maxBodyBytes } = this.#context;
+  readTool(
+    pathNames: readonly string[],
+    earlier: ToolBody | undefined,
+    room: AnswerRoom,
+    done: ToolRead,
+  ): void {
+    const { toolServers, tracing, maxBodyBytes: maxBytes } = this.#context;
     this.restore();
     this.messages = this.#given.messages;
     const { messages, upstream, target } = this;
@@ -95,7 +101,8 @@ export class ProxiedRequest {
       if (message?.toRelay !== undefined) askUncompressed(this.headers);
       if (tracing !== undefined && message?.traced !== undefined)
         this.caller.trace = tracing.ofRequest(messages.request.fields, upstream, message.traced);
-      if (edit !== undefined) this.editResponse(new EditedResponse(messages.response, edit, maxBodyBytes));
+      if (edit !== undefined)
+        this.editResponse(new EditedResponse(messages.response, { edit, maxBytes, room }));
       done(read, body);
     });
   }

@@ -4,6 +4,15 @@ import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 import type { ResponseHead } from '../../transport/http1/head.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { toCoding } from '../content-encoding.ts';
+import { type AnswerRoom, COPIES } from './answer-room.ts';
+
+type Editing = {
+  readonly edit: MessageEdit;
+  readonly maxBytes: number;
+  /** An error with this status is edited too. If that changes its JSON body, its status becomes 200. */
+  readonly mends?: number | undefined;
+  readonly room?: AnswerRoom;
+};
 
 /**
  * Errors, the sidecar's own denials, compressed bodies and messages over `maxBytes` pass unchanged. Field names are in
@@ -12,23 +21,21 @@ import { toCoding } from '../content-encoding.ts';
 export class EditedResponse implements ResponseWriter {
   readonly #response: ResponseWriter;
   readonly #edit: MessageEdit;
-  readonly #maxBytes: number;
-  readonly #mends: number | undefined;
+  readonly #editing: Editing;
+  #onDrain = (): void => undefined;
   #stream: MessageStream | undefined;
   /** The head of a JSON body waits until its length is known. */
   #head: (Omit<ResponseHead, 'reason'> & { readonly reason: string | undefined }) | undefined;
 
-  /** An error with the status `mends` is edited too. If that changes its JSON body, its status becomes 200. */
-  constructor(response: ResponseWriter, edit: MessageEdit, maxBytes: number, mends?: number) {
+  constructor(response: ResponseWriter, editing: Editing) {
     this.#response = response;
     this.#edit = (message) => {
-      const edited = edit(message);
-      if (edited !== message && this.#head !== undefined && this.#head.status === mends)
+      const edited = editing.edit(message);
+      if (edited !== message && this.#head !== undefined && this.#head.status === editing.mends)
         this.#head = { ...this.#head, status: 200, reason: undefined };
       return edited;
     };
-    this.#mends = mends;
-    this.#maxBytes = maxBytes;
+    this.#editing = editing;
   }
 
   get keepsAlive(): boolean {
@@ -44,18 +51,18 @@ export class EditedResponse implements ResponseWriter {
   }
 
   get isBehind(): boolean {
-    return this.#response.isBehind;
+    return this.#response.isBehind || this.#editing.room?.mayGrow(() => this.#onDrain()) === false;
   }
 
   begin(status: number, fields: Fields, reason?: string): void {
     const isOurs = fieldValue(fields, 'flyball-origin') === 'flyball';
-    const isEdited = status === 200 || status === this.#mends;
+    const isEdited = status === 200 || status === this.#editing.mends;
     if (!isEdited || isOurs || toCoding(fieldValue(fields, 'content-encoding') ?? '') !== 'identity') {
       this.#response.begin(status, fields, reason);
       return;
     }
     const isEvents = isEventStream(fields);
-    this.#stream = new MessageStream(isEvents ? 'events' : 'json', this.#edit, this.#maxBytes);
+    this.#stream = new MessageStream(isEvents ? 'events' : 'json', this.#edit, this.#editing.maxBytes);
     if (isEvents)
       this.#response.begin(
         status,
@@ -67,9 +74,15 @@ export class EditedResponse implements ResponseWriter {
 
   write(data: Buffer): void {
     const out = this.#stream?.push(data) ?? data;
-    if (out.length === 0) return;
-    this.#sendHead(undefined);
-    this.#response.write(out);
+    if (out.length > 0) {
+      this.#sendHead(undefined);
+      this.#response.write(out);
+    }
+    this.#count(this.#response.isBehind ? out.length : 0);
+  }
+
+  #count(unsentBytes: number): void {
+    this.#editing.room?.keepAnswer(COPIES * (this.#stream?.heldBytes ?? 0) + unsentBytes);
   }
 
   end(data: Buffer, trailers?: Fields): void {
@@ -88,8 +101,12 @@ export class EditedResponse implements ResponseWriter {
     this.#response.begin(status, sent, reason);
   }
 
-  on(...listening: Parameters<ResponseWriter['on']>): void {
-    this.#response.on(...listening);
+  on(event: 'close' | 'drain', listener: () => void): void {
+    if (event === 'drain') this.#onDrain = listener;
+    this.#response.on(event, () => {
+      this.#count(0);
+      listener();
+    });
   }
 
   inform(status: number, fields: Fields): void {
@@ -134,6 +151,10 @@ export class MessageStream {
     this.#isEvents = form === 'events';
     this.#edit = edit;
     this.#maxBytes = maxBytes;
+  }
+
+  get heldBytes(): number {
+    return this.#bytes > this.#maxBytes ? 0 : this.#bytes;
   }
 
   /** Returns what can be sent on; it may be empty. */

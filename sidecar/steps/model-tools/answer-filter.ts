@@ -2,6 +2,7 @@
 // and so is everything after it.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
+import { COPIES } from '../../protocol/response/answer-room.ts';
 import { type EventFraming, parseEvent } from '../../protocol/tool-calls/framing.ts';
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
@@ -57,6 +58,11 @@ export class AnswerFilter {
   /** More than `maxBytes` are buffered. */
   get isFull(): boolean {
     return this.#waitingBytes > this.#maxBytes;
+  }
+
+  /** The memory that the answer takes, with the copies that passing it on will make. */
+  get keptBytes(): number {
+    return Math.max(COPIES * (this.#waitingBytes + this.#incoming.openBytes), this.#incoming.keptBytes);
   }
 
   get hasWithheld(): boolean {

@@ -2,9 +2,11 @@
 // provider into one. An answer that cannot be parsed is blocked, unless no tool rule is enforced.
 
 import { type Coding, decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
+import { type AnswerRoom, COPIES } from '../../protocol/response/answer-room.ts';
 import { type ToolDialect, UnreadableAnswer } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../transport/http1/fields.ts';
+import { READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import { latin1Of } from '../../transport/http1/latin1.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
@@ -33,13 +35,14 @@ type Head = { readonly status: number; readonly fields: Fields; readonly reason:
  * - asking: waiting for the head of a later response.
  * - passing: a provider error, or an answer that cannot be parsed, passes through unchanged.
  * - reading: an answer is arriving.
- * - read: the whole answer has arrived, and a call is held.
+ * - read: the whole answer has arrived, and a call is held or there is no memory to decode it.
  */
 type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
 
 export class GuardedResponse implements ResponseWriter {
   readonly #out: ResponseWriter;
   readonly #guard: ResponseGuard;
+  readonly #room: AnswerRoom;
   readonly #filter: AnswerFilter;
   #state: State = 'waiting';
   /** The head, until it is sent. */
@@ -53,7 +56,8 @@ export class GuardedResponse implements ResponseWriter {
   #quietSeconds = 0;
   #onDrain: (() => void) | undefined;
 
-  constructor(out: ResponseWriter, guard: ResponseGuard) {
+  constructor(out: ResponseWriter, guard: ResponseGuard, room: AnswerRoom) {
+    this.#room = room;
     this.#out = out;
     this.#guard = guard;
     // Deferred, because the governor is in the middle of waking other calls.
@@ -75,7 +79,7 @@ export class GuardedResponse implements ResponseWriter {
   }
 
   get isBehind(): boolean {
-    return this.#out.isBehind || (this.#state !== 'passing' && this.#filter.isFull);
+    return this.#out.isBehind || (this.#state !== 'passing' && (this.#filter.isFull || !this.#mayGrow()));
   }
 
   on(event: 'close' | 'drain', listener: () => void): void {
@@ -144,6 +148,10 @@ export class GuardedResponse implements ResponseWriter {
     this.#state = 'reading';
   }
 
+  #mayGrow(): boolean {
+    return this.#room.mayGrow(() => this.#next());
+  }
+
   #next(): void {
     if (this.#state !== 'reading' && this.#state !== 'read') return;
     this.#take(NO_BYTES);
@@ -152,7 +160,10 @@ export class GuardedResponse implements ResponseWriter {
 
   #take(given: Buffer): void {
     try {
-      const output = this.#toOutput(this.#unpack(given));
+      const data = this.#unpack(given);
+      if (data === undefined) return;
+      this.#room.keepAnswer(this.#filter.keptBytes + COPIES * data.length);
+      const output = this.#toOutput(data);
       if (this.#state === 'read' && !this.#filter.isHeld) this.#endAnswer(output);
       else this.#send(output);
     } catch (error) {
@@ -193,12 +204,14 @@ export class GuardedResponse implements ResponseWriter {
     }
   }
 
-  #unpack(data: Buffer): Buffer {
+  /** Undefined while a compressed body is incomplete, or waits for memory. However small, it may expand to any size. */
+  #unpack(data: Buffer): Buffer | undefined {
     const packed = this.#packed;
     const { maxBytes } = this.#guard;
     if (packed === undefined) return data;
     packed.text += data.toString('latin1');
-    if (this.#state === 'reading' && packed.text.length <= maxBytes) return NO_BYTES;
+    this.#room.keepAnswer(COPIES * (packed.text.length + READ_AHEAD_BYTES));
+    if (this.#state === 'reading' ? packed.text.length <= maxBytes : !this.#mayGrow()) return undefined;
     const body = this.#state === 'read' && decodeAnswer(packed.coding, toBytes(packed.text), maxBytes);
     if (!body) throw new UnreadableAnswer('it is compressed, and damaged or larger than --max-body');
     this.#packed = undefined;

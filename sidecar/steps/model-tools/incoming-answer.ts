@@ -41,6 +41,7 @@ export class IncomingAnswer {
   #open: Passage | undefined;
   /** The text that the assembler has not read. */
   #unread = '';
+  #assembledBytes = 0;
   #bytes = 0;
   #calls = 0;
 
@@ -60,6 +61,16 @@ export class IncomingAnswer {
     return this.#tail !== '' || this.#open !== undefined;
   }
 
+  /** The size of that text. */
+  get openBytes(): number {
+    return this.#tail.length + (this.#open?.text.length ?? 0);
+  }
+
+  /** The size of what is kept for `assemble`. */
+  get keptBytes(): number {
+    return this.#unread.length + this.#assembledBytes;
+  }
+
   /**
    * The fast path for nearly every piece of a stream: complete frames without a call. For any other piece it does
    * nothing and returns false.
@@ -77,7 +88,7 @@ export class IncomingAnswer {
     const whole = end === 0 ? '' : this.#tail + piece.slice(0, end);
     this.#tail = end === 0 ? this.#tail + piece : piece.slice(end);
     const passages = this.#take(whole);
-    if (this.#tail.length + (this.#open?.text.length ?? 0) > this.#maxBytes)
+    if (this.openBytes > this.#maxBytes)
       throw new UnreadableAnswer(`it is larger than --max-body (${this.#maxBytes} bytes)`);
     return passages;
   }
@@ -104,7 +115,9 @@ export class IncomingAnswer {
   }
 
   #keepUnread(text: string): void {
-    if (this.#unread.length > MAX_UNREAD_BYTES) this.assemble();
+    // The steps grow with the answer, so that measuring it takes linear time.
+    if (this.#unread.length > Math.max(MAX_UNREAD_BYTES, this.#assembledBytes / 4))
+      this.#assembledBytes = JSON.stringify(this.assemble()).length;
     this.#bytes += text.length;
     if (this.#bytes <= this.#maxBytes) this.#unread += text;
   }

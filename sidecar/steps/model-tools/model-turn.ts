@@ -7,6 +7,7 @@ import { denial, malformed } from '../../call/denials.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { hasText } from '../../protocol/json/text-search.ts';
 import type { CallFacts } from '../../protocol/protocol.ts';
+import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { ModelAnswer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
@@ -34,6 +35,7 @@ export type TurnContext = AdmissionContext & {
 export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
+  readonly room: AnswerRoom;
   /** The request fetches a response that the provider has stored, possibly several times. */
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
@@ -80,7 +82,7 @@ export class ModelTurn implements ResponseGuard {
     this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
     this.dialect = dialect;
     this.maxBytes = context.maxBodyBytes;
-    this.response = new GuardedResponse(host.response, this);
+    this.response = new GuardedResponse(host.response, this, host.room);
   }
 
   get isWatching(): boolean {

@@ -7,7 +7,7 @@ import { createServer, request, type ServerResponse } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { heapBytes } from '../../../core/heap-bytes.ts';
 import { policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, STREAMED, start } from '../../steps/model-tools/forms.ts';
@@ -56,7 +56,7 @@ async function startSmall(policies = policyOf([TOKENS])) {
     return response;
   };
   const untilOpen = (count: number) => until(() => governed.sidecar.openCalls === count, Boolean);
-  return { ...governed, calls, call, send, begin, untilOpen };
+  return { ...governed, server, calls, call, send, begin, untilOpen };
 }
 
 function toAnswer(sent: ReturnType<typeof request>): Promise<{ outcome: string; text: Promise<string> }> {
@@ -176,6 +176,30 @@ describe('without room', () => {
   });
 });
 
+it.each([
+  ['expands over 100 times', 32 * MB, 'expands more than 100 times, .* send it uncompressed'],
+  ['exceeds --max-body', 50_000, 'larger than 50000 bytes, .* raise --max-body'],
+])('the 413 for a compressed body that %s names that cause', async (_, maxBody, advice) => {
+  const { url } = await start({ policies: policyOf([TOKENS]), settings: { maxBody } });
+  const headers = { ...HEADERS, 'content-encoding': 'gzip' };
+  const answer = await fetch(url + CHAT.path, { method: 'POST', headers, body: gzipSync(bodyOf(MB)) });
+  expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
+});
+
+it('a client that does not read its answer loses it to a request that waits', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { send, call, calls, sidecar } = await startSmall(noDeletes());
+  const client = connect(sidecar.port);
+  client.socket.pause();
+  await client.send(requestOf(`POST ${CHAT.path}`, bodyOf(0)));
+  const response = (await call(0)).writeHead(200, { 'content-type': 'application/json' });
+  await once(response.end(bodyOf(20 * MB)), 'finish');
+  void send(bodyOf(3 * MB));
+  await until(() => vi.advanceTimersByTime(1_000) && calls.length === 2, Boolean);
+  expect(sidecar.openCalls).toBe(1);
+});
+
 describe('a sender that stalls', () => {
   const head = requestHead(`POST ${CHAT.path}`, [`Content-Length: ${3 * MB}`]);
 
@@ -208,6 +232,44 @@ describe('under tool rules', () => {
     finish_reason: 'tool_calls',
   };
   const DELETE = `data: ${JSON.stringify({ id: 'a', choices: [choice] })}\n\ndata: [DONE]\n\n`;
+
+  const padded = (bytes: number) =>
+    JSON.stringify({
+      id: 'a',
+      choices: [{ index: 0, message: { ...choice.delta, content: 'a'.repeat(bytes) } }],
+    });
+  const JSON_TYPE = { 'content-type': 'application/json' };
+
+  it.each<[string, Record<string, string>, Buffer | string]>([
+    ['whole', JSON_TYPE, padded(5 * MB)],
+    ['compressed', { ...JSON_TYPE, 'content-encoding': 'gzip' }, gzipSync(padded(5 * MB))],
+    ['streamed', { 'content-type': 'text/event-stream' }, DELETE.replace('§', '§'.repeat(2 * MB))],
+  ])('%s answers that exceed the budget all arrive, and are checked', async (_, headers, body) => {
+    const { send, server } = await startSmall(noDeletes());
+    server.on('request', (_, response) => response.writeHead(200, headers).end(body));
+    const answers = [0, 1, 2].map(() => send(bodyOf(0)));
+    for (const { text } of await Promise.all(answers)) {
+      const whole = await text;
+      expect([whole.includes('§'), whole.includes('was not run')]).toEqual([false, true]);
+    }
+  });
+
+  const LIST = Buffer.from('{"jsonrpc":"2.0","id":1,"method":"tools/list"}');
+  it.each([
+    ['of a model', bodyOf(0), CHAT.path],
+    ['of a tool server', LIST, '/upstream/tools/mcp'],
+  ])('an answer %s takes the room of requests until it ends', async (_, body, path) => {
+    const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
+    const first = send(body, {}, path);
+    const response = (await call(0)).writeHead(200, JSON_TYPE);
+    // More than the sockets between them can hold.
+    await new Promise((resolve) => response.write(`{"padding":"${'a'.repeat(20 * MB)}`, resolve));
+    expect((await send(bodyOf(3 * MB), IMPATIENT)).outcome).toBe('503 TOO_MUCH_HELD');
+    response.end('"}');
+    expect((await (await first).text).length).toBeGreaterThan(20 * MB);
+    void send(bodyOf(3 * MB));
+    await call(1);
+  });
 
   it('a large body is kept for a follow-up', async () => {
     const { send, begin, call } = await startSmall(noDeletes());

@@ -25,6 +25,41 @@ function createMemory() {
   return { memory, claims, add, settled, claimantOf };
 }
 
+describe('answers in a budget of 16 bytes', () => {
+  function withAnswers(sizes: number[], others: string[] = []) {
+    const { memory, add, claims, claimantOf, settled } = createMemory();
+    for (const other of others) add(other);
+    const resumed: number[] = [];
+    const answers = sizes.map((bytes) => memory.countAnswer(claimantOf('a', 'u', 's'), bytes));
+    const growing = answers.map((answer, at) => memory.mayGrow(answer, () => resumed.push(at)));
+    return { memory, claims, answers, growing, resumed, settled };
+  }
+
+  it.each<[string, number[], string[], boolean[]]>([
+    ['all grow within half of it', [4, 4], ['busy bus8'], [true, true]],
+    ['beyond that only the largest does', [3, 4, 3], [], [false, true, false]],
+    ['even beyond the budget, if only answers take it', [9, 9], [], [true, false]],
+    ['none does while requests fill the rest', [5, 1], ['busy bus11'], [false, false]],
+    ['spare bodies give way to them', [5, 1], ['spare bus11'], [true, true]],
+  ])('%s', (_, sizes, others, growing) => {
+    expect(withAnswers(sizes, others).growing).toEqual(growing);
+  });
+
+  it('the next largest is resumed when one ends', async () => {
+    const { memory, answers, resumed, settled } = withAnswers([4, 6, 5]);
+    memory.release(answers[1]);
+    await settled();
+    expect(resumed).toEqual([2]);
+  });
+
+  it('an answer does not wait for its own request', () => {
+    const { memory, claimantOf } = createMemory();
+    const claimant = claimantOf('a', 'u', 's');
+    memory.count(claimant, 'busy', 12);
+    expect(memory.mayGrow(memory.countAnswer(claimant, 5), () => undefined)).toBe(true);
+  });
+});
+
 describe('in a budget of 16 bytes', () => {
   it.each<[string, string, string]>([
     ['nobody gives way at the bound', 'held aus8, held aus8', ''],

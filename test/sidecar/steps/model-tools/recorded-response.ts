@@ -34,15 +34,19 @@ export function openGuarded(dialect: ToolDialect, decideOne: DecideOne, isWatchi
   const { out, writes } = recordWrites();
   const failures: string[] = [];
   const fail = (cause: string): void => void failures.push(cause);
-  const response = new GuardedResponse(out, {
-    dialect,
-    decide,
-    fail,
-    isWatching,
-    maxBytes: 100_000,
-    fields: [],
-    answered: () => false,
-  });
+  const response = new GuardedResponse(
+    out,
+    {
+      dialect,
+      decide,
+      fail,
+      isWatching,
+      maxBytes: 100_000,
+      fields: [],
+      answered: () => false,
+    },
+    { keepAnswer: () => undefined, mayGrow: () => true },
+  );
   response.begin(200, []);
   return { response, writes, failures };
 }
