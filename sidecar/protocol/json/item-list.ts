@@ -78,7 +78,7 @@ export class ItemList {
 
 /**
  * Joins a run with all that follow once they take it past a power of two. So n bytes have about log n runs, and the
- * shorter runs stay known under their own keys, for a history that is edited later. A list without news becomes one run.
+ * shorter runs stay known under their own keys, for a history that is edited later. A list without news is one run.
  */
 function toJoin(runs: readonly PlacedRun[], isWholeList: boolean): PlacedRun[][] {
   const from = runs.findIndex((first) => {

@@ -4,7 +4,7 @@ import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
-import type { JsonScan } from '../json/json-scan.ts';
+import type { Item, JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
 import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 
@@ -17,7 +17,7 @@ export const MAX_FIRST_ITEMS = 8;
 export class History {
   /** The body is too long for one step. */
   readonly needsPauses: boolean;
-  readonly dialect: TurnDialect;
+  readonly #dialect: TurnDialect;
   readonly #scan: JsonScan;
   readonly #bounds: readonly number[];
   readonly #firstPieces: ConversationPiece[][] = [];
@@ -27,7 +27,7 @@ export class History {
     this.#bounds = bounds;
     this.needsPauses = scan.bytes.length > STEP_BYTES;
     this.#scan = scan;
-    this.dialect = dialect;
+    this.#dialect = dialect;
   }
 
   /** The number of items. */
@@ -35,20 +35,16 @@ export class History {
     return this.#bounds.length / 2;
   }
 
-  /** The size of an item, in bytes. */
-  sizeAt(at: number): number {
-    return this.#endAt(at) - this.#startAt(at);
-  }
-
-  bytesAt(at: number): Buffer {
-    return this.#scan.bytes.subarray(this.#startAt(at), this.#endAt(at));
+  /** What stands for the item in later requests too; undefined in a body whose repeats are not recognized. */
+  itemAt(at: number): Item | undefined {
+    return this.#scan.outline?.items?.get(this.#startAt(at));
   }
 
   *piecesAt(at: number): Steps<ConversationPiece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
     const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));
-    const pieces = this.dialect.piecesOf(item);
+    const pieces = this.#dialect.piecesOf(item);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
     return pieces;
@@ -57,7 +53,7 @@ export class History {
   /** Creates `ReadTurn.withNote`. The function retains nothing that was parsed. */
   toNoting(): (text: string) => Buffer {
     const last = this.length - 1;
-    return withNote.bind(undefined, this.#scan.bytes, this.dialect, {
+    return withNote.bind(undefined, this.#scan.bytes, this.#dialect, {
       start: this.#startAt(last),
       end: this.#endAt(last),
     });

@@ -5,9 +5,8 @@ import { crc32 } from 'node:zlib';
 import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
 import type { ConversationTurn, NewItem } from '../../../core/runaways/conversation.ts';
-import { RecentTable } from '../../../core/runaways/recent-table.ts';
 import type { Steps } from '../../../runtime/slices.ts';
-import type { JsonScan } from '../json/json-scan.ts';
+import type { Item, JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import { History, MAX_FIRST_ITEMS } from './history.ts';
@@ -36,16 +35,8 @@ const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 /** A step of this length takes at most about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
 
-/** Shorter items are not cached, because hashing them is as fast as a lookup. */
-const MIN_REMEMBERED_BYTES = 1_024;
-const REMEMBERED_ITEMS = 512;
-
-/**
- * A cache of the hashes of long first messages, by their length and CRC-32. Every call in a conversation repeats its
- * first message, and the native checksum is many times faster than parsing and hashing. Null stands for an item
- * without user text, such as a system prompt.
- */
-const remembered = new WeakMap<TurnDialect, RecentTable<number | null, string>>();
+/** The results of `hashOfItem`, because every call in a conversation repeats its first messages. */
+const hashes = new WeakMap<Item, number | undefined>();
 
 /** Reads the turn from a parsed body and its `itemBounds`; undefined if it has no history. Never throws. */
 export function* readTurnInSteps(
@@ -145,32 +136,20 @@ function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH =
 /** The hash of the first user message; SEED if none of the first items has user text. */
 function* openingOf(history: History): Steps<number> {
   for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
-    const isLong = history.sizeAt(at) >= MIN_REMEMBERED_BYTES;
-    const opening = yield* isLong ? recall(history, at) : hashOfItem(history, at);
+    const item = history.itemAt(at);
+    const opening = item && hashes.has(item) ? hashes.get(item) : yield* hashOfItem(history, at);
+    if (item) hashes.set(item, opening);
     if (opening !== undefined) return opening;
   }
   return SEED;
 }
 
-function* recall(history: History, at: number): Steps<number | undefined> {
-  const table = remembered.get(history.dialect) ?? new RecentTable<number | null, string>(REMEMBERED_ITEMS);
-  remembered.set(history.dialect, table);
-  const bytes = history.bytesAt(at);
-  const key = `${bytes.length} ${yield* inSteps(bytes, crc32, 0)}`;
-  if (table.get(key) === undefined) table.set(key, (yield* hashOfItem(history, at)) ?? null);
-  return table.get(key) ?? undefined;
-}
-
 /** Applies a hash function that can go on from an earlier value. */
-function* inSteps<T extends Buffer | string>(
-  data: T,
-  add: (part: T, hash: number) => number,
-  seed: number,
-): Steps<number> {
+function* inSteps(text: string, add: (part: string, hash: number) => number, seed: number): Steps<number> {
   let hash = seed;
-  for (let from = 0; from < data.length; from += HASH_STEP_LENGTH) {
+  for (let from = 0; from < text.length; from += HASH_STEP_LENGTH) {
     if (from > 0) yield;
-    hash = add(data.slice(from, from + HASH_STEP_LENGTH) as T, hash);
+    hash = add(text.slice(from, from + HASH_STEP_LENGTH), hash);
   }
   return hash;
 }

@@ -1,11 +1,15 @@
+import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../runtime/slices.ts';
 import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
-import { STEP_BYTES } from '../../../sidecar/protocol/json/json-outline.ts';
+import { STEP_BYTES, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
+import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
+import { parseRequest } from '../../../sidecar/protocol/openai/chat/request.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
+import { readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { historyOf, POLL, type Step } from '../steps/runaways/loops.ts';
 import { turnSteps } from './turn-of.ts';
 
@@ -101,6 +105,19 @@ it('a long first message is parsed once for all calls of its conversation', () =
       return chat.piecesOf(item);
     },
   };
-  for (const polls of [2, 3, 4]) atOnce(stepsOf(historyOf('chat', Array(polls).fill(POLL), HALF), counting));
+  const known = new KnownRuns();
+  for (const polls of [2, 3, 4]) {
+    const body = toBody(historyOf('chat', Array(polls).fill(POLL), HALF));
+    const scan = atOnce(scanOf(body, () => known.within('')));
+    const request = parseRequest(body);
+    atOnce(readTurnInSteps(scan, counting, (request.kind === 'parsed' && request.facts.itemBounds) || []));
+  }
   expect(parsed).toBe(1);
+});
+
+it('a first message does not pass for another with the same length and checksum', () => {
+  const [mine, other] = ['plumless', 'buckeroo'];
+  expect(crc32(other)).toBe(crc32(mine));
+  const opening = (word: string) => atOnce(stepsOf(historyOf('chat', [], long(word)), chat))?.opening;
+  expect(opening(other)).not.toBe(opening(mine));
 });

@@ -77,7 +77,7 @@ const LIMITS = [
 const TOOL_RULES = '  restrictedTools: ["delete_*"]\n  hideRestrictedTools: true\n';
 const POLICIES = `${policyOf(LIMITS, TOOL_RULES)}---\n${watching('Quarantine')}`;
 
-/** `edit` shortens an earlier result, `compact` drops the older half, and in `delete` the model calls a restricted tool. */
+/** `edit` shortens an earlier result, `compact` drops the older half, and in `delete` a call is withheld. */
 const turn = fc.record({
   kind: fc.constantFrom('grow', 'grow', 'edit', 'compact', 'delete'),
   at: fc.nat(),
@@ -141,7 +141,7 @@ function withoutIds(text: string): string {
   return text.replace(/(?:[0-9a-f]{24}|[0-9A-Z]{26})\b/g, 'ID');
 }
 
-/** Counts the bytes that the sidecars of this test recognize. While `forgets` is set, each body meets an empty cache. */
+/** Counts the bytes that the sidecars recognize. While `forgets` is set, each body meets an empty cache. */
 function watchCache() {
   const { within } = KnownRuns.prototype;
   const cache = { forgets: false, foundBytes: 0 };
