@@ -43,19 +43,12 @@ export function framingOf(start: string, dialect: FramedDialect): EventFraming |
 /** Parses an event. Returns undefined unless it is a JSON object. */
 export function parseEvent(data: string): JsonObject | undefined {
   const isAscii = Buffer.byteLength(data) === data.length;
-  const event = parseExactly(isAscii ? data : fromUtf8(data));
+  const event = parseExactly(isAscii ? data : Buffer.from(data, 'latin1').toString());
   return isMap(event) ? event : undefined;
 }
 
-/** A new buffer for each long event would bring the next full collection closer. */
-const SCRATCH = Buffer.allocUnsafeSlow(128 * 1_024);
-
-function fromUtf8(data: string): string {
-  const bytes = data.length <= SCRATCH.length ? SCRATCH : Buffer.allocUnsafe(data.length);
-  return bytes.toString('utf8', 0, bytes.write(data, 'latin1'));
-}
-
-function toData(event: JsonObject): string {
+/** The latin1 text of an object as compact JSON. */
+export function toData(event: JsonObject): string {
   return Buffer.from(JSON.stringify(event)).toString('latin1');
 }
 

@@ -149,6 +149,8 @@ export interface ToolDialect extends ToolHistory {
   readonly name: string;
   /** Matches every event that has a piece of a tool call, or reports a provider's call. See `toMarker`. */
   readonly marker: RegExp;
+  /** A stream lists its finished calls again, and a reader takes no such item of a list for a new call. */
+  readonly listsCallsAgain?: true;
   /** A text in requests that offer a provider tool although their cost is bounded. */
   readonly offerMarker?: string;
   /** The text that keeps a client waiting in an event stream. */

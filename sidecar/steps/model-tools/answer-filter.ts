@@ -13,7 +13,7 @@ import type {
   ToolCall,
   ToolDialect,
 } from '../../protocol/tool-calls/tool-dialect.ts';
-import { IncomingAnswer, type Passage } from './incoming-answer.ts';
+import { IncomingAnswer, type Passage, parseMarked } from './incoming-answer.ts';
 
 /** The result for a withheld call. `notice` is undefined if no text may replace the call. */
 export type Withholding = { readonly notice: ToolNotice | undefined };
@@ -103,7 +103,7 @@ export class AnswerFilter {
     }
   }
 
-  /** Removes and returns all output that can go to the agent now. */
+  /** Removes and returns all output that can go to the agent now. Throws UnreadableAnswer. */
   take(): string {
     let output = '';
     for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
@@ -155,7 +155,7 @@ export class AnswerFilter {
     if (notices.size > 0 && this.#rewritten === undefined && framing !== undefined) {
       const { id, thinkingLengths } = this.assemble();
       const rewriter = this.#dialect.createRewriter(id, this.#allowedCalls, thinkingLengths);
-      this.#rewritten = new RewrittenAnswer(rewriter, framing, !this.#hasOutput);
+      this.#rewritten = new RewrittenAnswer(rewriter, framing, this.#dialect.marker, !this.#hasOutput);
     }
     this.#allowedCalls += passage.calls.length - notices.size;
     return this.#rewritten?.rewrite(passage, notices) ?? passage.text;
@@ -166,6 +166,7 @@ export class AnswerFilter {
 class RewrittenAnswer {
   readonly #rewriter: AnswerRewriter;
   readonly #framing: EventFraming;
+  readonly #marker: RegExp;
   readonly #frames = new WeakMap<JsonObject, string>();
   #isFirst: boolean;
   #lastFrame = '';
@@ -173,9 +174,10 @@ class RewrittenAnswer {
   #awaitsAnswer = false;
 
   /** `isFirst` is true if no event has been sent yet. */
-  constructor(rewriter: AnswerRewriter, framing: EventFraming, isFirst: boolean) {
+  constructor(rewriter: AnswerRewriter, framing: EventFraming, marker: RegExp, isFirst: boolean) {
     this.#rewriter = rewriter;
     this.#framing = framing;
+    this.#marker = marker;
     this.#isFirst = isFirst;
   }
 
@@ -186,7 +188,7 @@ class RewrittenAnswer {
     let others = '';
     let lastFrame: string | undefined;
     for (const frame of framing.split(text)) {
-      const event = parsed[read]?.[0] === frame ? parsed[read++]?.[1] : parseEvent(framing.dataOf(frame));
+      const event = parsed[read]?.[0] === frame ? parsed[read++]?.[1] : this.#parse(frame);
       if (event !== undefined) {
         this.#frames.set(event, frame);
         events.push(event);
@@ -211,6 +213,12 @@ class RewrittenAnswer {
   /** See `AnswerRewriter.end`. */
   end(hasCalls: boolean): string {
     return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
+  }
+
+  /** A frame that has a marker and was not read repeats finished calls, of which one may be withheld. */
+  #parse(frame: string): JsonObject | undefined {
+    const data = this.#framing.dataOf(frame);
+    return this.#marker.test(data) ? parseMarked(data) : parseEvent(data);
   }
 
   #write(events: readonly JsonObject[]): string {

@@ -2,7 +2,7 @@
 // grouped.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
-import { type EventFraming, framingOf, parseEvent } from '../../protocol/tool-calls/framing.ts';
+import { type EventFraming, framingOf, parseEvent, toData } from '../../protocol/tool-calls/framing.ts';
 import { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import {
   MAX_CALLS,
@@ -32,6 +32,8 @@ export class IncomingAnswer {
   readonly providerCalls = new ProviderCalls();
   readonly #dialect: ToolDialect;
   readonly #maxBytes: number;
+  /** The JSON of each call so far, if the dialect lists them again. */
+  readonly #finished: string[] = [];
   #framing: EventFraming | undefined;
   #finder: ToolCallReader | undefined;
   #assembler: ToolCallReader | undefined;
@@ -130,7 +132,7 @@ export class IncomingAnswer {
     const passages: Passage[] = [];
     for (const frame of framing.split(text)) {
       const last = passages.at(-1);
-      if (this.#mayHaveCall(frame)) this.#read(frame, framing, passages);
+      if (this.#mayHaveNewCall(frame)) this.#read(frame, framing, passages);
       else if (last?.calls.length === 0) last.text += frame;
       else passages.push(toPassage(frame));
     }
@@ -147,20 +149,43 @@ export class IncomingAnswer {
     return this.#open !== undefined || this.#dialect.marker.test(this.#framing?.reveal?.(text) ?? text);
   }
 
+  /**
+   * Passes over the finished calls that a list repeats byte for byte, each once and in order. So the last event of a
+   * response, which also repeats the instructions and tools, is parsed only if it has anything else with a marker.
+   */
+  #mayHaveNewCall(frame: string): boolean {
+    let from = 0;
+    for (const call of this.#finished) {
+      const at = frame.indexOf(call, from);
+      if (frame[at - 1] !== '[' && frame[at - 1] !== ',') break;
+      if (this.#mayHaveCall(frame.slice(from, at))) return true;
+      from = at + call.length;
+    }
+    return this.#mayHaveCall(frame.slice(from));
+  }
+
   #read(frame: string, framing: EventFraming, passages: Passage[]): void {
     const passage = this.#open ?? toPassage('');
-    const data = framing.dataOf(frame);
-    const event = parseEvent(data);
-    if (event === undefined && data.trimStart().startsWith('{'))
-      throw new UnreadableAnswer('it is not valid JSON');
+    const event = parseMarked(framing.dataOf(frame));
     this.#finder ??= this.#dialect.createReader(this.providerCalls);
     const calls = this.#count(this.#finder.read(event ?? {}));
+    if (this.#dialect.listsCallsAgain)
+      for (const { names, args, part } of calls)
+        if (names.length > 0 && args) this.#finished.push(toData(part));
     passage.text += frame;
     passage.calls.push(...calls);
     if (event !== undefined) passage.events.push([frame, event]);
     this.#open = this.#finder.isInCall ? passage : undefined;
     if (this.#open === undefined) passages.push(passage);
   }
+}
+
+/** Parses an event that has a marker. Throws UnreadableAnswer where a more lenient client might find a call. */
+export function parseMarked(data: string): JsonObject | undefined {
+  const event = parseEvent(data);
+  if (event === undefined && data.trimStart().startsWith('{'))
+    throw new UnreadableAnswer('it is not valid JSON');
+  return event;
 }
 
 function toPassage(text: string): Passage {

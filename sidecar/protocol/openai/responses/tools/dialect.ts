@@ -10,7 +10,9 @@ import { ResponseRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'openai/responses',
-  marker: toMarker(/_call["_]/),
+  // The second word is the end of "num_requests", the count of web searches.
+  marker: toMarker(/_(?:call["_]|requests": ?[1-9])/),
+  listsCallsAgain: true,
   offerMarker: 'container_',
   // Codex does not count an SSE comment as activity.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
