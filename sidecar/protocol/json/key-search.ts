@@ -15,19 +15,13 @@ export class KeySearch {
   private readonly word: Buffer;
   /** How far to shift forward, by the byte at the word's last position. */
   private readonly shifts: Uint8Array;
-  /** How far to shift back, by the byte at the word's first position. */
-  private readonly shiftsBack: Uint8Array;
 
   constructor(name: string) {
     const word = Buffer.from(`"${name}"`);
     const last = word.length - 1;
     this.word = word;
     this.shifts = new Uint8Array(256).fill(word.length);
-    this.shiftsBack = new Uint8Array(256).fill(word.length);
-    for (let place = 0; place < last; place += 1) {
-      this.shifts[word[place] ?? 0] = last - place;
-      this.shiftsBack[word[last - place] ?? 0] = last - place;
-    }
+    for (let place = 0; place < last; place += 1) this.shifts[word[place] ?? 0] = last - place;
   }
 
   /** The length of the key with its quotes. Up to one byte less may be cut off at the end of a chunk. */
@@ -45,19 +39,6 @@ export class KeySearch {
       const byte = bytes[pos] ?? 0;
       if (byte === lastByte && this.valueOf(bytes, pos - last, end) >= 0) return pos - last;
       pos += shifts[byte] ?? 1;
-    }
-    return -1;
-  }
-
-  /** The offset of the last such key in `bytes[start, end)`, or -1. */
-  findLast(bytes: Buffer, start: number, end: number): number {
-    const { word, shiftsBack } = this;
-    const firstByte = word[0];
-    let pos = end - word.length;
-    while (pos >= start) {
-      const byte = bytes[pos] ?? 0;
-      if (byte === firstByte && bytes[pos + 1] === word[1] && this.valueOf(bytes, pos, end) >= 0) return pos;
-      pos -= shiftsBack[byte] ?? 1;
     }
     return -1;
   }

@@ -1,7 +1,5 @@
 // Splits a stream into events (WHATWG HTML, "server-sent events") while its chunks arrive.
 
-import { startsWith } from '../json/json-tokens.ts';
-
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const COLON = 0x3a;
@@ -12,10 +10,6 @@ const EMPTY = Buffer.alloc(0);
 
 /** Longer data is not buffered, but passed on in pieces. */
 export const MAX_EVENT_BYTES = 65_536;
-const FIRST_BYTES = 1_024;
-
-/** A large store that no stream owns. If a stream kept its own between events, only a full collection would free it. */
-let spare = EMPTY;
 
 /** The kind of the current line. */
 type Line = 'new' | 'field' | 'data' | 'other';
@@ -55,7 +49,6 @@ export class SseEvents {
   private matched = 0;
   private hasData = false;
   private isWhole = false;
-  private store = EMPTY;
 
   constructor(passLong: (piece: Buffer) => void) {
     this.passLong = passLong;
@@ -88,12 +81,9 @@ export class SseEvents {
 
   next(): boolean {
     if (this.isWhole) this.forget();
-    while (this.pos < this.chunk.length) {
-      if (this.takeUsualEvent()) return true;
-      if (this.passLine() && this.endLine()) return true;
-    }
+    while (this.pos < this.chunk.length) if (this.passLine() && this.endLine()) return true;
     // The chunk may be reused after this call.
-    if (this.bytes === this.chunk) this.copy();
+    if (this.bytes === this.chunk) this.append(EMPTY, 0, 0);
     return false;
   }
 
@@ -103,19 +93,6 @@ export class SseEvents {
     if (this.isWhole) this.forget();
     this.endsInReturn = false;
     return this.from >= 0 && this.endEvent();
-  }
-
-  /** The fast path: most events end with one data line and two line feeds, all in one chunk. */
-  private takeUsualEvent(): boolean {
-    if (this.line !== 'new' || this.hasData || this.endsInReturn) return false;
-    const { chunk, pos } = this;
-    const end = this.lineEnd();
-    const isLast = end + 1 < chunk.length && chunk[end] === LINE_FEED && chunk[end + 1] === LINE_FEED;
-    if (!isLast || end - pos > MAX_EVENT_BYTES || !startsWith(chunk, pos, DATA)) return false;
-    if (this.from < 0) this.from = this.base + pos;
-    this.stand(chunk, pos + DATA.length, end);
-    this.pos = end + 2;
-    return this.endEvent();
   }
 
   /** Advances past the end of the line. Returns false if the line does not end in this chunk. */
@@ -169,10 +146,6 @@ export class SseEvents {
     if (this.from < 0) this.from = this.base + pos;
     this.line = 'field';
     this.matched = 0;
-    // The fast path: a line is rarely split inside its field name.
-    if (!startsWith(chunk, pos, DATA)) return;
-    this.pos += DATA.length;
-    this.beginData();
   }
 
   private beginData(): void {
@@ -213,7 +186,6 @@ export class SseEvents {
     this.hasData = false;
     this.from = -1;
     this.stand(EMPTY, 0, 0);
-    if (this.store.length > FIRST_BYTES) [spare, this.store] = [this.store, EMPTY];
   }
 
   private stand(bytes: Buffer, start: number, end: number): void {
@@ -222,27 +194,14 @@ export class SseEvents {
     this.end = end;
   }
 
+  /** Leaves the data in a buffer of its own, which doubles as it grows and is dropped with the event. */
   private append(from: Buffer, start: number, end: number): void {
-    if (this.bytes !== this.store) this.copy();
-    this.reserve(this.end + end - start);
-    from.copy(this.store, this.end, start, end);
-    this.stand(this.store, 0, this.end + end - start);
-  }
-
-  private copy(): void {
-    const { bytes, start, end } = this;
-    this.reserve(end - start);
-    bytes.copy(this.store, 0, start, end);
-    this.stand(this.store, 0, end - start);
-  }
-
-  private reserve(bytes: number): void {
-    if (bytes <= this.store.length) return;
-    const size = Math.max(bytes, Math.min(Math.max(FIRST_BYTES, 2 * this.store.length), MAX_EVENT_BYTES));
-    const grown = size > FIRST_BYTES && size <= spare.length ? spare : Buffer.allocUnsafe(size);
-    if (grown === spare) spare = EMPTY;
-    this.store.copy(grown);
-    this.store = grown;
+    const length = this.end - this.start + end - start;
+    if (this.bytes === this.chunk || length > this.bytes.length) {
+      const grown = Buffer.allocUnsafe(Math.min(2 * length, MAX_EVENT_BYTES));
+      this.stand(grown, 0, this.bytes.copy(grown, 0, this.start, this.end));
+    }
+    this.end += from.copy(this.bytes, this.end, start, end);
   }
 
   /** Skips the byte order mark. A partial match is the start of an unknown field. */

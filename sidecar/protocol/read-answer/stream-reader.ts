@@ -15,8 +15,6 @@ import { OutputMeter } from './output-meter.ts';
 import { MAX_EVENT_BYTES, SseEvents } from './sse-events.ts';
 import type { LastHead, TextEvents } from './text-events.ts';
 
-const LOWER_H = 0x68;
-const LOWER_L = 0x6c;
 const OPEN_OBJECT = 0x7b;
 /** OpenAI and compatible servers end a stream with this. */
 const DONE = Buffer.from('[DONE]');
@@ -50,21 +48,11 @@ function isBareError(chunk: Buffer): boolean {
   return chunk[0] === OPEN_OBJECT && /^\{\s*"error"/.test(chunk.toString('latin1', 0, 64));
 }
 
-/** Whether the key has an object as its value, even if a later key of the same name is null. */
+/** Whether the key has an object as its value, even if another key of the same name is null. */
 function hasObject(key: KeySearch, bytes: Buffer, start: number, end: number): boolean {
-  for (let at = key.findLast(bytes, start, end); at >= 0; at = key.findLast(bytes, start, at)) {
+  for (let at = key.find(bytes, start, end); at >= 0; at = key.find(bytes, at + 1, end))
     if (bytes[key.valueOfFound(bytes, at, end)] === OPEN_OBJECT) return true;
-    if (isBehindOpenChoice(bytes, at)) return false;
-  }
   return false;
-}
-
-/**
- * Nearly every chat chunk has `"usage":null` right after `"finish_reason":null}],`, and such a choice has no final
- * report. Checking two letters, the h and the last l, detects that. Searching further would take 150 ns per chunk.
- */
-function isBehindOpenChoice(bytes: Buffer, at: number): boolean {
-  return bytes[at - 'l}],'.length] === LOWER_L && bytes[at - 'h_reason":null}],'.length] === LOWER_H;
 }
 
 /** The event type that reports only the initial usage, and the type that ends the stream. */

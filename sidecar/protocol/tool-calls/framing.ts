@@ -10,8 +10,6 @@ export interface EventFraming {
   readonly keepAlive: string;
   /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
   cut(piece: string): number;
-  /** True only if a frame ends where this piece does. The piece is not consumed. */
-  endsFrame(piece: string): boolean;
   /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
   /** The text of these frames in which to search for a marker. Absent if the frames show their data as it is. */
@@ -59,7 +57,6 @@ function fromBrace(frame: string): string {
 const ONE_OBJECT: EventFraming = {
   keepAlive: ' ',
   cut: () => 0,
-  endsFrame: () => false,
   split: (text) => [text],
   dataOf: fromBrace,
   isLast: () => false,
@@ -70,7 +67,6 @@ const ONE_OBJECT: EventFraming = {
 const JSON_LINES: EventFraming = {
   keepAlive: ' ',
   cut: (piece) => piece.lastIndexOf('\n') + 1,
-  endsFrame: (piece) => piece.endsWith('\n'),
   split: (text) => text.split(/(?<=\n)/).filter((line) => line !== ''),
   // A line from inside an object is invalid JSON too, so that a call that spans lines cannot pass unchecked.
   dataOf: (frame) => (/^\s*(?:\{|$)/.test(frame) ? frame : '{'),
@@ -97,15 +93,11 @@ class EventStream implements EventFraming {
   cut(piece: string): number {
     const carried = this.#carried;
     this.#carried = '';
-    if (this.endsFrame(piece)) return piece.length;
+    if (piece.endsWith('\n\n') || piece.endsWith('\n\r\n')) return piece.length;
     const text = carried + piece;
     const end = eventEnds(text).at(-1) ?? 0;
     this.#carried = text.slice(Math.max(end, text.length - 2));
     return Math.max(0, end - carried.length);
-  }
-
-  endsFrame(piece: string): boolean {
-    return piece.endsWith('\n\n') || piece.endsWith('\n\r\n');
   }
 
   split(text: string): string[] {
@@ -148,10 +140,6 @@ class JsonList implements EventFraming {
 
   cut(piece: string): number {
     return this.#objectEnds(piece).at(-1) ?? 0;
-  }
-
-  endsFrame(): boolean {
-    return false;
   }
 
   split(text: string): string[] {

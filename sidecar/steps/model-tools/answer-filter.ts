@@ -89,11 +89,6 @@ export class AnswerFilter {
     return this.#incoming.assemble();
   }
 
-  /** True if this piece can go to the agent at once, unchanged. Otherwise the caller must `push` it. */
-  pass(piece: string): boolean {
-    return this.isTransparent && this.#incoming.pass(piece);
-  }
-
   /** Adds a piece of the answer. Throws UnreadableAnswer. */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);

@@ -177,10 +177,6 @@ export class GuardedResponse implements ResponseWriter {
     const filter = this.#filter;
     const piece = latin1Of(data);
     if (this.#unsent !== undefined) this.#unsent += piece;
-    if (filter.pass(piece)) {
-      this.#unsent &&= '';
-      return data;
-    }
     const wasTransparent = filter.isTransparent;
     filter.push(piece, this.#state === 'read');
     this.#keepAlive = filter.keepAlive ?? this.#keepAlive;

@@ -44,6 +44,7 @@ export class IncomingAnswer {
   /** The text that the assembler has not read. */
   #unread = '';
   #assembledBytes = 0;
+  #finishedBytes = 0;
   #bytes = 0;
   #calls = 0;
 
@@ -68,19 +69,9 @@ export class IncomingAnswer {
     return this.#tail.length + (this.#open?.text.length ?? 0);
   }
 
-  /** The size of what is kept for `assemble`. */
+  /** The size of what is kept for `assemble`, and of the finished calls. */
   get keptBytes(): number {
-    return this.#unread.length + this.#assembledBytes;
-  }
-
-  /**
-   * The fast path for nearly every piece of a stream: complete frames without a call. For any other piece it does
-   * nothing and returns false.
-   */
-  pass(piece: string): boolean {
-    if (this.isKeeping || !this.#framing?.endsFrame(piece) || this.#mayHaveCall(piece)) return false;
-    this.#keepUnread(piece);
-    return true;
+    return this.#unread.length + this.#assembledBytes + this.#finishedBytes;
   }
 
   /** Returns the passages that this piece completes. All passages together are the body. */
@@ -164,14 +155,20 @@ export class IncomingAnswer {
     return this.#mayHaveCall(frame.slice(from));
   }
 
+  #keepFinished({ names, args, part }: ToolCall): void {
+    // A stray is not listed, and arguments that cannot be read may nest too deeply to be written.
+    if (names.length === 0 || args === undefined) return;
+    const json = toData(part);
+    this.#finished.push(json);
+    this.#finishedBytes += json.length;
+  }
+
   #read(frame: string, framing: EventFraming, passages: Passage[]): void {
     const passage = this.#open ?? toPassage('');
     const event = parseMarked(framing.dataOf(frame));
     this.#finder ??= this.#dialect.createReader(this.providerCalls);
     const calls = this.#count(this.#finder.read(event ?? {}));
-    if (this.#dialect.listsCallsAgain)
-      for (const { names, args, part } of calls)
-        if (names.length > 0 && args) this.#finished.push(toData(part));
+    if (this.#dialect.listsCallsAgain) for (const call of calls) this.#keepFinished(call);
     passage.text += frame;
     passage.calls.push(...calls);
     if (event !== undefined) passage.events.push([frame, event]);

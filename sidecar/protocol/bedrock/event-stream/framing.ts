@@ -40,13 +40,6 @@ class Frames implements EventFraming {
     return end;
   }
 
-  endsFrame(piece: string): boolean {
-    if (!this.#cursor.isBetweenFrames) return false;
-    let end = 0;
-    while (end < piece.length) end += lengthAt(piece, end);
-    return end === piece.length;
-  }
-
   split(text: string): string[] {
     const frames: string[] = [];
     for (let at = 0; at < text.length; at += frames.at(-1)?.length ?? 0)

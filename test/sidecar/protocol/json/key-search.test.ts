@@ -18,16 +18,13 @@ const eventText = fc
 describe('a search for a key', () => {
   const search = new KeySearch('usage');
 
-  it('finds the first and the last one that a plain search finds, and nothing behind the end', () => {
+  it('finds the first one that a plain search finds, and nothing behind the end', () => {
     fc.assert(
       fc.property(eventText, eventText, eventText, (before, text, behind) => {
         const bytes = Buffer.from(before + text + behind);
         const [start, end] = [before.length, before.length + text.length];
         const places = referenceOf(text);
         expect(search.find(bytes, start, end)).toBe(places.length === 0 ? -1 : start + (places[0] ?? 0));
-        expect(search.findLast(bytes, start, end)).toBe(
-          places.length === 0 ? -1 : start + (places.at(-1) ?? 0),
-        );
       }),
       { numRuns: 2_000 },
     );

@@ -8,7 +8,7 @@ import * as chat from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import * as responses from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
 import { parseEvent } from '../../../../sidecar/protocol/tool-calls/framing.ts';
-import type { ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import { type ToolDialect, UnreadableAnswer } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { IncomingAnswer } from '../../../../sidecar/steps/model-tools/incoming-answer.ts';
 import { bytewise, cutsOf } from '../cuts.ts';
 
@@ -162,7 +162,13 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
     const passes = (data: string): boolean => {
       const answer = endpoint.tools && new IncomingAnswer(endpoint.tools, 2 ** 20);
       answer?.push(toFrame('{}'));
-      return answer?.pass(toFrame(data)) !== false;
+      try {
+        const [first] = answer?.push(toFrame(data)) ?? [];
+        return first?.text === toFrame(data) && first.events.length === 0;
+      } catch (error) {
+        if (error instanceof UnreadableAnswer) return false;
+        throw error;
+      }
     };
     const calls = events.filter((data) => hasCall(endpoint.tools, data));
     expect(calls.length).toBeGreaterThan(50);
