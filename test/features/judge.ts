@@ -322,6 +322,8 @@ function* unendedCalls(story: Story): Generator<Violation> {
     const { call, left, ended } = trip;
     const end = call.via === 'grpc' ? (left ?? ended) : ended;
     if (end === undefined || end.atMs - trip.atMs <= 1_000) continue;
+    // A request that waits for memory is not yet read, so no stop is known to match it.
+    if (call.isLarge && left === undefined) continue;
     const from = story.moments.findLast(({ atMs }) => atMs < end.atMs - 1_000)?.at ?? 0;
     const isOver = (rules: Rules) => membersOf(call).some((use) => isStopped(rules, call, use, end.atMs));
     if (story.rules(from, end.at).every(isOver))
@@ -364,7 +366,9 @@ function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation
   const heldMs = end.atMs - start.atMs;
   // docs/kubernetes/guarantees.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
   const ownerMs = story.has(['control-lost'], 0, end.at) ? 2_000 : 0;
-  if (heldMs > mostMs + ownerMs + POLL_MS)
+  // A request that waits for memory is not yet known to be MCP, and waits as any other does.
+  const memoryMs = call.isLarge && call.via === 'mcp' ? 60_000 : 0;
+  if (heldMs > Math.max(mostMs, memoryMs) + ownerMs + POLL_MS)
     yield found(
       `${isAnswer ? 'answer' : nounOf(call)}-held-too-long`,
       trip,
