@@ -306,7 +306,9 @@ export function drawScenario(seed: number): Scenario {
       for (const event of drawEvents(dice, JSON.stringify(scenario)))
         scenario.steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
   }
-  if (dice.chance(0.1)) for (const step of scenario.steps) if (step.do === 'call') step.call.isLarge = true;
+  // The sidecar sees an abort only behind the unread body, so it may still allow and count such a call.
+  const isLarge = dice.chance(0.1) && !scenario.steps.some((step) => step.do === 'abort');
+  if (isLarge) for (const step of scenario.steps) if (step.do === 'call') step.call.isLarge = true;
   return scenario;
 }
 
