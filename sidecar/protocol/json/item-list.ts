@@ -4,7 +4,9 @@ import type { Steps } from '../../../runtime/slices.ts';
 import type { Item } from './json-scan.ts';
 import { MAX_RUN_BYTES, type Run, type RunFinder, type RunStart } from './known-runs.ts';
 
-export type PlacedRun = RunStart & { readonly run: Run };
+/** It must not refer to its document: the outline's WeakMap would keep every body alive until a full collection. */
+export type RunAt = { readonly start: number; readonly run: Run };
+type PlacedRun = RunStart & RunAt;
 
 /** Later items are read again each time. So the list takes about as much memory as its document, at most. */
 const MAX_ITEMS = 10_000;
@@ -16,7 +18,7 @@ export class ItemList {
   /** By start offset. The outliner fills it. */
   readonly items = new Map<number, Item>();
   /** The runs that were recognized, in order. */
-  readonly runs: PlacedRun[] = [];
+  readonly runs: RunAt[] = [];
   readonly #finder: RunFinder;
   /** Neighbours in one list: either known runs, or new items as runs of one. */
   readonly #rows: { readonly runs: PlacedRun[]; readonly isKnown: boolean; readonly startsList: boolean }[] =
@@ -42,7 +44,7 @@ export class ItemList {
       this.#maxItems = 0;
       return undefined;
     }
-    this.runs.push({ ...place, run });
+    this.runs.push({ start: place.start, run });
     this.#addToRow({ ...place, run }, true);
     return run;
   }

@@ -1,14 +1,14 @@
 // Indexes the long parts of a large JSON document, in steps. With this outline, a scan can skip any value quickly.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { ItemList, type PlacedRun } from './item-list.ts';
+import { ItemList, type RunAt } from './item-list.ts';
 import { JsonScan, type KnownParts, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 import type { RunFinder, RunStart } from './known-runs.ts';
 
 export type JsonOutline = KnownParts & {
   /** The runs of items that earlier documents had, in order. */
-  readonly runs: readonly PlacedRun[];
+  readonly runs: readonly RunAt[];
 };
 
 /** The bytes of one step. The slowest kind of input takes a third of a millisecond for them. */
@@ -57,7 +57,7 @@ export function* scanOf(
 }
 
 /** The runs that `scanOf` has recognized in this same buffer. */
-export function runsOf(bytes: Buffer): readonly PlacedRun[] {
+export function runsOf(bytes: Buffer): readonly RunAt[] {
   return outlines.get(bytes)?.runs ?? [];
 }
 
