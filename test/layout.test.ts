@@ -55,3 +55,11 @@ it('the name of an exported type or class has one meaning', () => {
   const repeated = [...Map.groupBy(exported, ({ name }) => name).values()].filter((same) => same.length > 1);
   expect(repeated.flat()).toEqual([]);
 });
+
+// V8 allocates such a function in the old generation, where it keeps its call's body until a full collection.
+it('no object that lives for one call assigns a function literal to a field', () => {
+  const perCall = /^sidecar\/(?:protocol|steps\/model-tools|front-ends\/http)\/(?!http-proxy\.ts)/;
+  const files = SOURCES.filter((file) => perCall.test(file));
+  expect(files).toContain('sidecar/front-ends/http/exchange.ts');
+  expect(files.filter((file) => /\.#?\w+ = \([^()]*\)(?:: \w+)? =>/.test(read(file)))).toEqual([]);
+});

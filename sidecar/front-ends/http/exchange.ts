@@ -91,10 +91,7 @@ export class Exchange implements OpenCall {
 
   /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
   start(ended: () => void): void {
-    this.#ended = () => {
-      this.#body.endAnswer();
-      ended();
-    };
+    this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
     this.#request.caller.verify((denial) => {
       if (denial !== undefined) this.#deny(denial);
@@ -261,8 +258,12 @@ export class Exchange implements OpenCall {
     this.#body.release();
     this.#admission.abandon();
     this.#model?.close();
-    if (this.#forwarding === undefined) ended();
-    else this.#forwarding.end(outcome, ended);
+    const done = (): void => {
+      this.#body.endAnswer();
+      ended();
+    };
+    if (this.#forwarding === undefined) done();
+    else this.#forwarding.end(outcome, done);
   }
 
   // Events from outside

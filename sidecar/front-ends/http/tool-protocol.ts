@@ -115,7 +115,7 @@ export class ToolHead {
     this.query = /\?.*/.exec(this.target.pathAndQuery)?.[0] ?? '';
     this.plain = plain;
     this.governor = governor;
-    this.identify = (facts) => identified.identify(facts);
+    this.identify = identified.identify.bind(identified);
   }
 
   /** `plain`, with the arguments in this body. */

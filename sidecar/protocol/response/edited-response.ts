@@ -20,7 +20,6 @@ type Editing = {
  */
 export class EditedResponse implements ResponseWriter {
   readonly #response: ResponseWriter;
-  readonly #edit: MessageEdit;
   readonly #editing: Editing;
   #onDrain = (): void => undefined;
   #stream: MessageStream | undefined;
@@ -29,12 +28,6 @@ export class EditedResponse implements ResponseWriter {
 
   constructor(response: ResponseWriter, editing: Editing) {
     this.#response = response;
-    this.#edit = (message) => {
-      const edited = editing.edit(message);
-      if (edited !== message && this.#head !== undefined && this.#head.status === editing.mends)
-        this.#head = { ...this.#head, status: 200, reason: undefined };
-      return edited;
-    };
     this.#editing = editing;
   }
 
@@ -62,7 +55,11 @@ export class EditedResponse implements ResponseWriter {
       return;
     }
     const isEvents = isEventStream(fields);
-    this.#stream = new MessageStream(isEvents ? 'events' : 'json', this.#edit, this.#editing.maxBytes);
+    this.#stream = new MessageStream(
+      isEvents ? 'events' : 'json',
+      (message) => this.#edit(message),
+      this.#editing.maxBytes,
+    );
     if (isEvents)
       this.#response.begin(
         status,
@@ -79,6 +76,13 @@ export class EditedResponse implements ResponseWriter {
       this.#response.write(out);
     }
     this.#count(this.#response.isBehind ? out.length : 0);
+  }
+
+  #edit(message: Buffer): Buffer {
+    const edited = this.#editing.edit(message);
+    if (edited !== message && this.#head !== undefined && this.#head.status === this.#editing.mends)
+      this.#head = { ...this.#head, status: 200, reason: undefined };
+    return edited;
   }
 
   #count(unsentBytes: number): void {
