@@ -2,7 +2,8 @@
 // control_service.proto.
 
 import * as z from 'zod/mini';
-import { KEY_PARTS, MAX_ID_LENGTH } from '../core/call/call.ts';
+import { type CustomPart, KEY_PARTS, MAX_ID_LENGTH } from '../core/call/call.ts';
+import { isCustomPart } from '../core/call/custom-parts.ts';
 import { UNITS } from '../core/call/unit.ts';
 import { PERIODS } from '../core/common/calendar.ts';
 import { REASONS } from '../core/denial/denial.ts';
@@ -56,7 +57,12 @@ const VIOLATION = z.object({
   ),
   limit: NAME,
   unit: z.enum(UNITS),
-  per: z.array(z.enum(KEY_PARTS)),
+  per: z.array(
+    z.union([
+      z.enum(KEY_PARTS),
+      z.custom<CustomPart>((part) => typeof part === 'string' && isCustomPart(part)),
+    ]),
+  ),
   quota: AMOUNT,
   windowSeconds: AMOUNT,
   remaining: AMOUNT,

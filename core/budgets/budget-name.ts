@@ -34,7 +34,7 @@ export function partsOfRule(ruleId: string): RuleParts {
     limit,
     name: `${policyLabel({ namespace, name: policy })}/${limit}`,
     unit: UNITS.find((known) => known === unit),
-    per: per === '' ? [] : per.split('+'),
+    per: per === '' ? [] : per.replaceAll('~', '/').split('+'),
   };
 }
 

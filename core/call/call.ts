@@ -6,9 +6,16 @@ import type { Delegation } from './delegation.ts';
 export const CALL_KINDS = ['LLM', 'Tool', 'HTTP'] as const;
 export type CallKind = (typeof CALL_KINDS)[number];
 
-/** What `per` may name. The value of a part for one call is a string; a missing one is UNKNOWN. */
+/** The key parts that every call has. */
 export const KEY_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model', 'upstream', 'pod'] as const;
-export type KeyPart = (typeof KEY_PARTS)[number];
+export type FixedPart = (typeof KEY_PARTS)[number];
+
+/** A key part that a policy names itself (custom-parts.ts). */
+export type CustomPart = `${'label' | 'claim' | 'tag'}:${string}`;
+export type CustomValues = Readonly<Record<CustomPart, string>>;
+
+/** What `per` may name. The value of a part for one call is a string; a missing one is UNKNOWN. */
+export type KeyPart = FixedPart | CustomPart;
 
 /** The value of a key part that a call does not carry. It is limited like any other value. */
 export const UNKNOWN = 'unknown';
@@ -87,6 +94,8 @@ export type Call = {
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;
   readonly pod: string;
+  /** The values of the custom parts that active policies and stops name; undefined if they name none. */
+  readonly keys?: CustomValues | undefined;
   /** HTTP method, '' for calls that are not HTTP. */
   readonly method: string;
   /** Path at the upstream, without query; '' for calls that are not HTTP. */

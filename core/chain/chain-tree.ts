@@ -1,6 +1,7 @@
 // The index of the chain cache: a trie over the attributes of a call, then over the results of `when` conditions.
 
 import type { Call, KeyPart } from '../call/call.ts';
+import { valueOfPart } from '../call/custom-parts.ts';
 import type { CallCondition } from '../policy/when/when.ts';
 
 /** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
@@ -95,8 +96,10 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
       return call.agent;
     case 'user':
       return call.user;
+    case 'kind':
+      return call.kind;
     default:
-      return call[part];
+      return valueOfPart(call, part);
   }
 }
 

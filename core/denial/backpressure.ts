@@ -1,7 +1,7 @@
 // The machine-readable object that describes a denial. Every protocol carries it unchanged, in its own envelope.
 // It contains no text from the caller: only fixed words and the names in policies.
 
-import type { KeyPart } from '../call/call.ts';
+import type { FixedPart, KeyPart } from '../call/call.ts';
 import { toWhole } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
 import { type AdvisedAction, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
@@ -11,7 +11,7 @@ import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
 
 /** The level of the limit that denied the call; `policy` if one bucket serves all calls that the policy selects. */
-export type DenialScope = KeyPart | 'policy';
+export type DenialScope = FixedPart | 'policy';
 
 type PolicyReference = {
   /** Null for a ClusterRateLimitPolicy. */
@@ -68,7 +68,7 @@ export type BackpressureContext = {
 export const MAX_SIGNAL_BYTES = 2048;
 
 /** The narrowest level first. */
-const SCOPE_ORDER: readonly KeyPart[] = [
+const SCOPE_ORDER: readonly FixedPart[] = [
   'session',
   'user',
   'tool',

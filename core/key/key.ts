@@ -5,6 +5,7 @@
 // verified keys nor pass as verified.
 
 import { type Call, type KeyPart, UNKNOWN } from '../call/call.ts';
+import { valueOfPart } from '../call/custom-parts.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** The parts whose values are client-supplied, except for a listed agent and a verified user. */
@@ -54,7 +55,7 @@ export type Key = OwnKey & {
 /** The key of this call under this rule. */
 export function keyOf(rule: LimitRule, call: Call): Key {
   const { per } = rule;
-  const values = per.map((part) => call[part]);
+  const values = per.map((part) => valueOfPart(call, part));
   const verifiedUser =
     call.userVerified && (per.includes('user') || per.includes('session')) ? call.user : undefined;
   const hasClientValue = per.some((part) => isClientSupplied(part, call));
@@ -85,7 +86,7 @@ export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
  * A missing value is not client-supplied: it is always UNKNOWN, or the pod for a session, so it cannot multiply keys.
  */
 function isClientSupplied(part: KeyPart, call: Call): boolean {
-  if (!CLIENT_SUPPLIED_PARTS.has(part) || call[part] === UNKNOWN) return false;
+  if (!CLIENT_SUPPLIED_PARTS.has(part) || valueOfPart(call, part) === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
   if (part === 'user') return !call.userVerified;
   return part !== 'session' || (call.session !== call.pod && call.podSession !== true);

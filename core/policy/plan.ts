@@ -15,6 +15,7 @@ import type {
   Match,
   Mode,
   OnLimit,
+  Override,
   Policy,
   Rate,
   Sessions,
@@ -46,6 +47,8 @@ export type LimitRule = {
   readonly match: Match;
   readonly agentTools: AgentTools;
   readonly shape: BucketShape;
+  /** Variants of this rule for some keys. The first that matches applies. */
+  readonly overrides?: readonly RuleOverride[];
   /** This field and the next are copied from `Limit`. */
   readonly headStartPercent?: number;
   readonly cheaperModels?: readonly CheaperModel[];
@@ -78,6 +81,9 @@ export type LimitRule = {
    */
   readonly countsTenant?: (tenant: string) => boolean;
 };
+
+/** `rule` has the id of the written rule, and so its buckets, but another `shape` and `quota`, and no overrides. */
+export type RuleOverride = Pick<Override, 'key' | 'untilMs'> & { readonly rule: LimitRule };
 
 /** The session bounds of one policy. */
 export type SessionRule = Sessions & { readonly policy: PolicyName; readonly mode: Mode };
@@ -210,38 +216,51 @@ type RuleBucket = Pick<LimitRule, 'shape' | 'quota' | 'strict'>;
 
 /** The rules of one limit: one for each rate. */
 export function toRules(policy: Policy, limit: Limit, revision: number, shared: boolean): LimitRule[] {
-  return toBuckets(limit.unit, limit.bound).map(({ shape, quota, strict }, at) => ({
-    id: [
-      ...(policy.namespace === undefined
-        ? ['ClusterRateLimitPolicy']
-        : ['RateLimitPolicy', policy.namespace]),
-      policy.name,
-      limit.name,
-      limit.unit,
-      limit.per.join('+'),
-      shape.calendar?.period ?? shape.windowMs,
-    ].join('/'),
-    namespace: policy.namespace,
-    policy: policy.name,
-    revision,
-    limit: limit.name,
-    unit: limit.unit,
-    unitIndex: positionOf(limit),
-    per: limit.per,
-    match: limit.match,
-    agentTools: policy.agentTools ?? 'Named',
-    shape,
-    quota,
-    strict,
-    reserve: strict || limit.unit === 'ArgumentSum' ? 'Strict' : limit.reserve,
-    ...holdsOf(limit.onLimit),
-    ...optionsOf(limit),
-    warnAt: limit.warnAt,
-    shadow: limit.mode === 'Shadow',
-    shared,
-    failureMode: limit.bound.kind === 'budget' ? 'Closed' : policy.failureMode,
-    ...(policy.adaptive !== undefined && at === adaptingAt(limit) && { adaptive: policy.adaptive }),
-  }));
+  const rules = toBuckets(limit.unit, limit.bound).map(
+    ({ shape, quota, strict }, at): LimitRule => ({
+      id: [
+        ...(policy.namespace === undefined
+          ? ['ClusterRateLimitPolicy']
+          : ['RateLimitPolicy', policy.namespace]),
+        policy.name,
+        limit.name,
+        limit.unit,
+        limit.per.join('+').replaceAll('/', '~'),
+        shape.calendar?.period ?? shape.windowMs,
+      ].join('/'),
+      namespace: policy.namespace,
+      policy: policy.name,
+      revision,
+      limit: limit.name,
+      unit: limit.unit,
+      unitIndex: positionOf(limit),
+      per: limit.per,
+      match: limit.match,
+      agentTools: policy.agentTools ?? 'Named',
+      shape,
+      quota,
+      strict,
+      reserve: strict || limit.unit === 'ArgumentSum' ? 'Strict' : limit.reserve,
+      ...holdsOf(limit.onLimit),
+      ...optionsOf(limit),
+      warnAt: limit.warnAt,
+      shadow: limit.mode === 'Shadow',
+      shared,
+      failureMode: limit.bound.kind === 'budget' ? 'Closed' : policy.failureMode,
+      ...(policy.adaptive !== undefined && at === adaptingAt(limit) && { adaptive: policy.adaptive }),
+    }),
+  );
+  const { overrides, unit } = limit;
+  return overrides === undefined
+    ? rules
+    : rules.map((rule) => ({
+        ...rule,
+        overrides: overrides.map(({ key, untilMs, bound }) => ({
+          key,
+          untilMs,
+          rule: { ...rule, ...toBuckets(unit, bound)[0] },
+        })),
+      }));
 }
 
 /** The optional fields of a rule, which most limits do not have. */

@@ -2,7 +2,7 @@
 // the raw document.
 
 import type { RestrictedAction } from '../action/actions.ts';
-import type { CallKind, KeyPart } from '../call/call.ts';
+import type { CallKind, CustomPart, KeyPart } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { Calendar } from '../common/calendar.ts';
 import type { Stop } from './stop-rule.ts';
@@ -36,6 +36,7 @@ export type Match = {
   readonly tools?: readonly string[];
   readonly models?: readonly string[];
   readonly upstreams?: readonly string[];
+  readonly keys?: Readonly<Record<CustomPart, readonly string[]>>;
   /** An expression as written; it was checked and compiles (`when/when.ts`). */
   readonly when?: string;
 };
@@ -62,15 +63,26 @@ export type CheaperModel = {
   readonly with: string;
 };
 
+/** Another amount for the keys that match all of these globs. */
+export type Override = {
+  readonly key: Readonly<Partial<Record<KeyPart, string>>>;
+  /** The limit's bound with that amount. */
+  readonly bound: Bound;
+  /** By the wall clock; Infinity if it has no end. */
+  readonly untilMs: number;
+};
+
 export type Limit = {
   readonly name: string;
   readonly match: Match;
-  /** In canonical order (the order of KEY_PARTS), without repeats. Empty: one bucket for all. */
+  /** In canonical order (that of KEY_PARTS, then custom parts by name), without repeats. Empty: one bucket for all. */
   readonly per: readonly KeyPart[];
   readonly unit: Unit;
   /** For unit ArgumentSum: the path of the summed argument, with dots between nested names. */
   readonly argument?: string;
   readonly bound: Bound;
+  /** The first that matches applies. Only with a budget, `max` or a single rate. */
+  readonly overrides?: readonly Override[];
   /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
   /** Only for a budget in dollars. */
@@ -138,6 +150,8 @@ export type Policy = {
   readonly mode: Mode;
   readonly failureMode: FailureMode;
   readonly limits: readonly Limit[];
+  /** Those that `per`, `match` or an expression names; undefined if there are none. */
+  readonly customParts?: readonly CustomPart[];
   /** Globs of tools that are always denied. */
   readonly restrictedTools: readonly string[];
   readonly restrictedCalls: readonly RestrictedCall[];

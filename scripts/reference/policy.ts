@@ -2,7 +2,7 @@
 
 import { ACTION_SETS, ACTIONS } from '../../core/action/actions.ts';
 import { MAX_SHELL_LENGTH, SHELL_TOOLS } from '../../core/action/argument-actions.ts';
-import type { KeyPart } from '../../core/call/call.ts';
+import type { FixedPart } from '../../core/call/call.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { type SchemaNode, schemaOf } from '../../core/policy/json-schema.ts';
 import { MAX_POLICY_PARTS } from '../../core/policy/rules/when-rules.ts';
@@ -14,7 +14,7 @@ import { code, type Sections, table } from './markdown.ts';
 type Row = { readonly path: string; readonly node: SchemaNode; readonly isRequired: boolean };
 
 /** The meaning of each value of `per`. */
-const KEY_PART_NOTES: Readonly<Record<KeyPart, string>> = {
+const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
   tenant: 'the namespace of the agent',
   agent: 'the name of the agent',
   user:

@@ -1,11 +1,11 @@
 // The rules that are active in this process: one immutable value for the policies, and the stops beside it.
 
 import { type ApprovalRule, approvalRulesOf } from '../../core/approvals/approval-rules.ts';
-import type { Call } from '../../core/call/call.ts';
+import type { Call, CustomPart } from '../../core/call/call.ts';
 import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
-import type { PolicySet } from '../../core/policy/plan.ts';
+import type { PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
@@ -18,6 +18,8 @@ export type PlannedPolicies = PolicySet & {
   readonly stops?: readonly Stop[];
   /** True if no policy selects the agents. */
   readonly isUnselected?: boolean;
+  /** The custom parts that the policies name, and the labels that give some their values. Undefined if there are none. */
+  readonly custom?: { readonly parts: readonly CustomPart[]; readonly labels: Selectable } | undefined;
   /** Undefined unless a policy detects runaways. */
   readonly anomaly?: AnomalyPlan | undefined;
   /** The policies of agents that may call this one. */

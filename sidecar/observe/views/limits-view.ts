@@ -1,6 +1,7 @@
 // What an agent may see of its own limits: `GET /v1/limits`.
 
 import { type Call, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
+import { valueOfPart } from '../../../core/call/custom-parts.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -119,7 +120,7 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
 /** The status of a key that has no bucket of its own yet. */
 function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): OwnStanding {
   const key = rule.per.map((part) =>
-    overflow !== undefined && !IDENTITY_PARTS.has(part) ? OVERFLOW : call[part],
+    overflow !== undefined && !IDENTITY_PARTS.has(part) ? OVERFLOW : valueOfPart(call, part),
   );
   const full = { rule, remaining: rule.shape.capacity, usedPercent: 0, resetMs: 0 };
   return { key, standing: overflow ?? full };
@@ -137,7 +138,7 @@ function isOwn(
   const isShared = !rule.per.includes('agent');
   return rule.per.every((part, i) => {
     const value = entry.key[i] ?? '';
-    return IDENTITY_PARTS.has(part) ? value === call[part] : !isShared || names.has(value);
+    return IDENTITY_PARTS.has(part) ? value === valueOfPart(call, part) : !isShared || names.has(value);
   });
 }
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Call, KEY_PARTS, UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import { valueOfPart } from '../../../core/call/custom-parts.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import type { KeyTable } from '../../../core/key/key-table.ts';
@@ -49,7 +50,9 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 function expectLive(keys: KeyTable, chain: Chain, call: Call): void {
   for (const [at, rule] of chain.rules.entries()) {
     const owner = [...keys.entriesOf(rule)].find((entry) => entry.slot === chain.slots[at]);
-    const isOwn = rule.per.every((part, i) => [call[part], OVERFLOW].includes(owner?.key[i] ?? ''));
+    const isOwn = rule.per.every((part, i) =>
+      [valueOfPart(call, part), OVERFLOW].includes(owner?.key[i] ?? ''),
+    );
     expect(owner !== undefined && isOwn).toBe(true);
     if (rule.per.includes('user') && owner?.isOverflow === false)
       expect(owner.verifiedUser).toBe(call.userVerified ? call.user : undefined);

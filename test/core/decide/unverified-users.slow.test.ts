@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { type Call, MAX_ID_LENGTH } from '../../../core/call/call.ts';
+import { valueOfPart } from '../../../core/call/custom-parts.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -65,7 +66,7 @@ class KeyMeter {
   admit(call: Call, atMs: number): void {
     for (const rule of RULES) {
       const owner = call.userVerified ? call.user : '';
-      const key = [rule.limit, owner, ...rule.per.map((part) => call[part])].join('\n');
+      const key = [rule.limit, owner, ...rule.per.map((part) => valueOfPart(call, part))].join('\n');
       const meter = this.#meters.get(key) ?? new RateMeter(rule, 1);
       this.#meters.set(key, meter);
       meter.admit(atMs);

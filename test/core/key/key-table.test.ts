@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Slot } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Call } from '../../../core/call/call.ts';
+import { valueOfPart } from '../../../core/call/custom-parts.ts';
 import { TRUSTS } from '../../../core/key/key.ts';
 import { type KeyBounds, KeyTable } from '../../../core/key/key-table.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -20,7 +21,7 @@ const RULES = [BY_USER, BY_AGENT, BY_SESSION, BY_MODEL, createRule({ limit: 'all
 
 /** A call's key under a rule, written naively. Verified and unverified values never share a key. */
 function keyName(rule: LimitRule, call: Call): string {
-  const values = rule.per.map((part) => call[part]).join('/');
+  const values = rule.per.map((part) => valueOfPart(call, part)).join('/');
   const namesUser = rule.per.includes('user') || rule.per.includes('session');
   return namesUser && call.userVerified ? `proven ${call.user}: ${values}` : values;
 }
