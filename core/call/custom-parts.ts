@@ -14,7 +14,7 @@ import {
 export const MAX_CUSTOM_PARTS = 8;
 
 /** A tag's name is part of a header's, which has no case. */
-const CUSTOM_PART = /^(?:(?:label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$/;
+export const CUSTOM_PART = /^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$/;
 
 /** Checks the whole grammar, so it is not for the path of a call. */
 export function isCustomPart(text: string): text is CustomPart {

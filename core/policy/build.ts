@@ -2,13 +2,15 @@
 // document. If something does, a check is missing, and it throws.
 
 import { KEY_PARTS } from '../call/call.ts';
+import { isCustomPart } from '../call/custom-parts.ts';
 import type { Unit } from '../call/unit.ts';
 import { isTimeZone } from '../common/calendar.ts';
 import { parseTimestamp } from '../common/timestamp.ts';
 import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts';
 import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate, Sessions } from './policy.ts';
+import { customPartsOf } from './rules/key-rules.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';
-import { parseAmount } from './value/amount.ts';
+import { MAX_STEPS, parseAmount } from './value/amount.ts';
 import { parseDuration } from './value/duration.ts';
 import { EVERYTHING, type Requirement, type Selector } from './value/selector.ts';
 
@@ -17,6 +19,7 @@ type FilledRate = NonNullable<FilledLimit['rates']>[number];
 /** The valid policy; throws when `filled` breaks a rule that the parser should have found. */
 export function buildPolicy(filled: FilledPolicy): Policy {
   const { metadata, spec } = filled;
+  const customParts = customPartsOf(spec);
   return {
     ...buildPlace(filled),
     name: metadata.name,
@@ -24,6 +27,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     mode: spec.mode,
     failureMode: spec.failureMode,
     limits: (spec.limits ?? []).map((limit) => buildLimit(limit, spec.mode)),
+    ...(customParts.length > 0 && { customParts }),
     restrictedTools: spec.restrictedTools,
     restrictedCalls: spec.restrictedCalls ?? [],
     restrictedActions: spec.restrictedActions ?? [],
@@ -97,10 +101,18 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
   return {
     name: limit.name,
     match: buildMatch(limit.match),
-    per: KEY_PARTS.filter((part) => limit.per.includes(part)),
+    per: [...KEY_PARTS.filter((part) => limit.per.includes(part)), ...limit.per.filter(isCustomPart).sort()],
     unit: limit.unit,
     ...(limit.argument !== undefined && { argument: limit.argument }),
     bound: buildBound(limit),
+    ...(limit.overrides && {
+      overrides: limit.overrides.map(({ key, limit: amount, until }) => ({
+        key,
+        bound: buildBound(limit, steps(limit.unit, amount)),
+        untilMs: parseTimestamp(until) ?? Number.POSITIVE_INFINITY,
+      })),
+    }),
+    ...(limit.budget?.scope === 'AllClusters' && { spansClusters: true }),
     ...(limit.budget?.pace && { headStartPercent: limit.budget.pace.headStartPercent }),
     ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     countsCacheReads: limit.cacheReads === 'Count',
@@ -111,37 +123,46 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
   };
 }
 
-function buildMatch({ agents, kinds, tools, models, upstreams, when }: FilledLimit['match']): Match {
+function buildMatch({ agents, kinds, tools, models, upstreams, keys, when }: FilledLimit['match']): Match {
   return {
     ...(agents === undefined ? {} : { agents }),
     ...(kinds === undefined ? {} : { kinds }),
     ...(tools === undefined ? {} : { tools }),
     ...(models === undefined ? {} : { models }),
     ...(upstreams === undefined ? {} : { upstreams }),
+    ...(keys === undefined ? {} : { keys }),
     ...(when === undefined ? {} : { when }),
   };
 }
 
-function buildBound({ max, budget, rates, unit }: FilledLimit): Bound {
-  if (max !== undefined) return { kind: 'max', max };
+/** `amount`, in steps, replaces the written one. */
+function buildBound({ max, budget, rates, unit }: FilledLimit, amount?: number): Bound {
+  if (max !== undefined) return { kind: 'max', max: amount ?? max };
   if (budget !== undefined) {
     const { period } = budget;
     // Only stored policies can have an unknown time zone.
     const timeZone = isTimeZone(budget.timeZone) ? budget.timeZone : 'UTC';
     const idle = budget.resetAfterIdle !== undefined && { idleMs: milliseconds(budget.resetAfterIdle) };
-    return { kind: 'budget', limit: steps(unit, budget.limit), calendar: { period, timeZone }, ...idle };
+    const limit = amount ?? steps(unit, budget.limit);
+    return { kind: 'budget', limit, calendar: { period, timeZone }, ...idle };
   }
   if (rates === undefined) throw new Error('a limit without max, budget and rates passed the checks');
-  return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, unit)) };
+  return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, unit, amount)) };
 }
 
-function buildRate(rate: FilledRate, unit: Unit): Rate {
+function buildRate(rate: FilledRate, unit: Unit, limit = steps(unit, rate.limit)): Rate {
   const { strict } = rate;
-  const limit = steps(unit, rate.limit);
-  const written = rate.burst === undefined ? undefined : steps(unit, rate.burst);
+  const written =
+    rate.burst === undefined ? undefined : scale(steps(unit, rate.burst), steps(unit, rate.limit), limit);
   const isBounded = strict && !isLogged(unit, limit);
   const burst = isBounded ? Math.max(written ?? 0, leastStrictBucket(limit)) : (written ?? limit);
   return { limit, windowMs: milliseconds(rate.window), burst, strict };
+}
+
+/** The burst that is to the limit `to` what `burst` is to `from`, rounded down to at least one step. */
+function scale(burst: number, from: number, to: number): number {
+  if (from === 0 || to === 0) return to;
+  return Math.min(Math.max(1, Number((BigInt(burst) * BigInt(to)) / BigInt(from))), MAX_STEPS);
 }
 
 function buildOnLimit({ action, maxWait }: FilledLimit['onLimit']): OnLimit {

@@ -3,6 +3,8 @@
 // schema library's functional variant needs half the memory of the one with methods.
 
 import * as z from 'zod/mini';
+import { KEY_PARTS } from '../call/call.ts';
+import { CUSTOM_PART } from '../call/custom-parts.ts';
 import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';
 
 /** The longest list in a policy, so that validating a whole policy stays cheap. */
@@ -68,7 +70,7 @@ export const labelValue = z
   );
 
 /** Kubernetes labels. */
-export const labels = z.record(labelKey, labelValue).check(
+export const labels = z.record(labelKey, labelValue, { error: 'a map of strings' }).check(
   z.refine((map) => Object.keys(map).length <= MAX_ITEMS, { error: `a map of at most ${MAX_ITEMS} labels` }),
   z.meta({ title: 'labels', maxProperties: MAX_ITEMS }),
 );
@@ -79,10 +81,41 @@ export const annotations = z.record(
   z
     .string({ error: 'a quoted string' })
     .check(z.maxLength(262_144, { error: 'at most 262144 characters long' })),
+  { error: 'a map of strings' },
 );
 
 /** A Gateway API duration. */
 export const duration = text(DURATION_FORM, 28, DURATION_PATTERN).check(z.meta({ title: 'duration' }));
+
+/** A time in RFC 3339. */
+export const time = text(
+  'a time with its zone, such as 2027-01-31T18:00:00Z',
+  35,
+  /^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$/,
+).check(z.meta({ title: 'time' }));
+
+const customForm = 'label:NAME, claim:NAME or tag:NAME (a tag in lower case), such as label:team';
+
+/** A label, a claim or a tag. */
+export const customPart = text(customForm, 69, CUSTOM_PART);
+
+/** A fixed or a custom part of a key. Editors complete `examples`. */
+export const keyPart = text(
+  `one of ${KEY_PARTS.join(', ')}, ${customForm}`,
+  69,
+  new RegExp(`^(${KEY_PARTS.join('|')})$|${CUSTOM_PART.source}`),
+).check(z.meta({ title: 'key part', examples: [...KEY_PARTS] }));
+
+/** A map of 1 to 8 parts of a key, which `title` describes. */
+export function byPart<Value extends z.ZodMiniType>(part: typeof keyPart, value: Value, title: string) {
+  const [minProperties, maxProperties] = [1, KEY_PARTS.length];
+  const error = `a map of ${minProperties} to ${maxProperties} ${title}`;
+  const fits = ({ length }: string[]) => length >= minProperties && length <= maxProperties;
+  return z.record(part, value, { error }).check(
+    z.refine((map) => fits(Object.keys(map)), { error }),
+    z.meta({ title: `map of ${title}`, minProperties, maxProperties }),
+  );
+}
 
 /** A glob without the characters that only other kinds of pattern have. */
 export const glob = text(

@@ -11,11 +11,14 @@ import {
   agentGlob,
   amount,
   annotations,
+  byPart,
   clusterWritten,
+  customPart,
   defaulted,
   duration,
   glob,
   integer,
+  keyPart,
   label,
   labelKey,
   labels,
@@ -26,7 +29,9 @@ import {
   required,
   subdomain,
   text,
+  time,
 } from './description-parts.ts';
+import { MOST_CONCURRENT } from './policy.ts';
 import { MAX_REASON_LENGTH } from './stop-rule.ts';
 import { MAX_SOURCE_LENGTH } from './when/when.ts';
 
@@ -98,6 +103,30 @@ const budget = z.strictObject({
     }),
     'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total. Example: [Budgets that last](#budgets-that-last).',
   ),
+  scope: optional(
+    z.enum(['Cluster', 'AllClusters']),
+    "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides` " +
+      'then count, and a cluster without a hub denies the calls. Not with `pace`, `resetAfterIdle` or action Ask. ' +
+      'In mode Shadow and in a standalone process it is an ordinary budget.',
+    '`Cluster`',
+  ),
+});
+
+const override = z.strictObject({
+  key: required(
+    byPart(keyPart, glob, 'key parts, each with a glob'),
+    'Parts of `per`, which must all match. A missing value matches only `unknown`, not `*`.',
+  ),
+  limit: required(
+    amount,
+    "Replaces `budget.limit`, `max` or the rate's `limit`; `burst` changes in proportion. Each matching key gets " +
+      'this amount for itself. 0 denies every call.',
+  ),
+  until: optional(
+    time,
+    'When the entry expires, in RFC 3339, by the clock of each process, also while it is disconnected.',
+    'no end',
+  ),
 });
 
 const cheaperModel = z.strictObject({
@@ -138,6 +167,11 @@ const match = z.strictObject({
   ),
   models: optional(globs(1), 'Model names. If absent, all calls match.'),
   upstreams: optional(globs(1), 'Upstream names. If absent, all calls match.'),
+  keys: optional(
+    byPart(customPart, globs(1), 'custom parts, each with 1 to 32 globs'),
+    'Values of [Custom keys](#custom-keys), such as `{"claim:team": [sales]}`. A missing value matches only ' +
+      '`unknown`, not `*`. If absent, all calls match.',
+  ),
   when: optional(
     expression,
     'CEL expression over `call`, for conditions that globs cannot express: see [Expressions](#expressions). ' +
@@ -164,9 +198,10 @@ const limit = z
     name: required(label, 'Name of the limit, unique in the policy. Renaming a limit resets its usage.'),
     match: nested(match, 'Which calls the limit counts; all given fields must match.'),
     per: defaulted(
-      list(z.enum(KEY_PARTS), 'key parts', 0, KEY_PARTS.length).check(distinct),
+      list(keyPart, 'key parts', 0, KEY_PARTS.length).check(distinct),
       [],
-      'Keeps one bucket for each combination of these values. [] is one bucket for all calls.',
+      `Keeps one bucket for each combination of these values: ${KEY_PARTS.join(', ')}, and [Custom ` +
+        'keys](#custom-keys) such as `label:team`. [] is one bucket for all calls.',
     ),
     unit: required(
       z.enum(UNITS),
@@ -192,9 +227,14 @@ const limit = z
       'An amount per calendar period that is not refilled within the period, instead of `rates`.',
     ),
     max: optional(
-      integer(0, 1_000_000),
+      integer(0, MOST_CONCURRENT),
       'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither ' +
         '`rates` nor `budget`.',
+    ),
+    overrides: optional(
+      list(override, 'overrides', 1),
+      'Other amounts for some keys. The first unexpired entry that matches applies. Only with `budget`, `max` or ' +
+        'a single rate. See [Overrides](#overrides).',
     ),
     cacheReads: optional(
       z.enum(['Ignore', 'Count']),
@@ -329,11 +369,7 @@ const stop = z.strictObject({
       'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
   ),
   until: optional(
-    text(
-      'a time with its zone, such as 2027-01-31T18:00:00Z',
-      35,
-      /^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$/,
-    ).check(z.meta({ title: 'time' })),
+    time,
     'When the stop expires, in RFC 3339, by the clock of each sidecar. An expired entry has no effect and may ' +
       'stay in the policy.',
     'no end',

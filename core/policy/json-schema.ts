@@ -32,6 +32,7 @@ export type SchemaNode = {
   readonly oneOf?: readonly SchemaNode[];
   /** The alternatives of a value that is a number or a string. */
   readonly anyOf?: readonly SchemaNode[];
+  readonly minProperties?: number;
   readonly maxProperties?: number;
   readonly propertyNames?: SchemaNode;
   readonly additionalProperties?: SchemaNode | false;

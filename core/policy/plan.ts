@@ -74,6 +74,8 @@ export type LimitRule = {
   readonly adaptive?: Adaptive;
   /** The rule is another agent's. It applies only to the calls that are made for that agent. */
   readonly isDelegated?: true;
+  /** An enforced budget with scope AllClusters: a hub owns it, and clusters draw from it. */
+  readonly spansClusters?: true;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
   /**
@@ -264,8 +266,10 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
 }
 
 /** The optional fields of a rule, which most limits do not have. */
-function optionsOf({ argument, headStartPercent, cheaperModels, bound }: Limit): Partial<LimitRule> {
+function optionsOf(limit: Limit): Partial<LimitRule> {
+  const { argument, headStartPercent, cheaperModels, bound, spansClusters } = limit;
   return {
+    ...(spansClusters && limit.mode === 'Enforce' && { spansClusters }),
     ...(argument !== undefined && { argument }),
     ...(headStartPercent !== undefined && { headStartPercent }),
     ...(cheaperModels !== undefined && { cheaperModels }),

@@ -29,6 +29,9 @@ export type Bound =
   | { readonly kind: 'budget'; readonly limit: number; readonly calendar: Calendar; readonly idleMs?: number }
   | { readonly kind: 'max'; readonly max: number };
 
+/** The largest `max` of a limit. */
+export const MOST_CONCURRENT = 1_000_000;
+
 /** Which calls a limit counts. All given fields must match; an absent field matches every call. Globs: * and ?. */
 export type Match = {
   readonly agents?: readonly string[];
@@ -85,6 +88,8 @@ export type Limit = {
   readonly overrides?: readonly Override[];
   /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
+  /** For a budget with scope AllClusters. */
+  readonly spansClusters?: true;
   /** Only for a budget in dollars. */
   readonly cheaperModels?: readonly CheaperModel[];
   /** Whether token units include tokens that the provider read from its cache. */

@@ -65,7 +65,6 @@ function formOf(kind: PolicyKind, issue: core.$ZodIssue, path: Path): string {
   if (issue.code === 'invalid_value') return oneOf(issue.values);
   if (issue.code === 'invalid_key') return issue.issues[0]?.message ?? issue.message;
   if (issue.code !== 'invalid_type') return issue.message;
-  if (issue.expected === 'record') return 'a map of strings';
   if (issue.expected === 'object') return `a map with the fields ${fieldsAt(kind, placeOf(path)).join(', ')}`;
   return issue.message;
 }

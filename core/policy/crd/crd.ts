@@ -184,7 +184,7 @@ function resourceSchema(kind: PolicyKind): Schema {
 /** Converts a node to a structural schema, the subset of JSON Schema that an API server supports. */
 function toStructural(place: string, node: SchemaNode): Schema {
   const { pattern, minLength, maxLength, minimum, maximum } = boundsOf(node);
-  const { minItems, maxItems, maxProperties, required, oneOf } = node;
+  const { minItems, maxItems, minProperties, maxProperties, required, oneOf } = node;
   return {
     description: explain(node),
     ...(node.anyOf === undefined ? { type: node.type } : { 'x-kubernetes-int-or-string': true }),
@@ -199,6 +199,7 @@ function toStructural(place: string, node: SchemaNode): Schema {
     maximum,
     minItems,
     maxItems,
+    minProperties,
     maxProperties,
     ...listTypeOf(place, node),
     'x-kubernetes-validations': rulesOf(place, node),

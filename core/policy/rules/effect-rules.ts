@@ -85,7 +85,7 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
 /** Findings for `onLimit` and `warnAt` in a limit of 0, under which no call waits and nothing is used. */
 function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   const zero = zeroOf(limit, unit);
-  if (zero === undefined) return [];
+  if (zero === undefined || limit.overrides !== undefined) return [];
   const saysSomething = {
     onLimit: isMap(limit.onLimit) && Object.keys(limit.onLimit).length > 0,
     warnAt: listOf(limit.warnAt).length > 0,

@@ -3,6 +3,7 @@
 import { UNITS, type Unit } from '../../call/unit.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
+import { parseTimestamp } from '../../common/timestamp.ts';
 import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
 import { isLogged, leastStrictBucket, MOST_LOGGED } from '../strict.ts';
 import { parseAmount, spellAmounts } from '../value/amount.ts';
@@ -49,11 +50,12 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...(unit === 'Sessions' ? checkSessions(limit, path) : []),
     ...checkLasting(limit, unit, path),
     ...(unit === undefined ? [] : checkSum(limit, unit, path)),
-    ...checkRates(listOf(limit.rates), unit, [...path, 'rates']),
+    ...checkRates(limit, unit, [...path, 'rates']),
     ...checkBudget(mapOf(limit.budget), unit, [...path, 'budget']),
     ...checkIdle(mapOf(limit.budget), [...path, 'budget']),
     ...checkOnLimit(mapOf(limit.onLimit), [...path, 'onLimit']),
     ...checkAsk(limit, path),
+    ...checkScope(limit, path),
     ...checkRepeats(limit.per, [...path, 'per']),
     ...checkRepeats(limit.warnAt, [...path, 'warnAt']),
     ...(['agents', 'kinds', 'tools', 'models', 'upstreams'] as const).flatMap((field) =>
@@ -86,15 +88,17 @@ function checkUnit(limit: Fields, unit: Unit, path: Path): Finding[] {
   );
 }
 
-function checkRates(rates: readonly unknown[], unit: Unit | undefined, path: Path): Finding[] {
+function checkRates({ rates, overrides }: Fields, unit: Unit | undefined, path: Path): Finding[] {
   const firstByWindow = new Map<number, number>();
-  return rates.flatMap((raw, position) => {
+  return listOf(rates).flatMap((raw, position) => {
     const rate = mapOf(raw);
     const at = [...path, position];
     return [
       ...checkWindow(rate.window, [...at, 'window'], { firstByWindow, position }),
       ...(unit === undefined || unit === 'Concurrency' ? [] : checkRateAmounts(rate, unit, at)),
-      ...(unit === undefined || NOT_STRICT.has(unit) ? [] : checkStrict(rate, unit, at)),
+      ...(unit === undefined || NOT_STRICT.has(unit)
+        ? []
+        : checkStrict(rate, unit, at, overrides !== undefined)),
     ];
   });
 }
@@ -133,7 +137,8 @@ function checkRateAmounts(rate: Fields, unit: Unit, path: Path): Finding[] {
   return findings;
 }
 
-function checkAmount(fields: Fields, name: string, unit: Unit, path: Path): Finding[] {
+/** Findings for the amount in the field `name`. */
+export function checkAmount(fields: Fields, name: string, unit: Unit, path: Path): Finding[] {
   const raw = fields[name];
   if (typeof raw !== 'string' && typeof raw !== 'number') return [];
   const amount = parseAmount(unit, raw);
@@ -164,6 +169,26 @@ function checkAsk({ onLimit, budget }: Fields, path: Path): Finding[] {
   const message =
     'goes only with a budget: write Hold, or ask about single tool calls with spec.requireApproval';
   return [invalid([...path, 'onLimit', 'action'], message)];
+}
+
+function checkScope({ budget, onLimit }: Fields, path: Path): Finding[] {
+  const { scope, pace, resetAfterIdle } = mapOf(budget);
+  if (scope !== 'AllClusters') return [];
+  const against = (fix: string, ...field: Path) =>
+    invalid([...path, ...field], `does not go with scope AllClusters: ${fix}`);
+  return [
+    ...(pace === undefined ? [] : [against('move it to a budget of one cluster', 'budget', 'pace')]),
+    ...(resetAfterIdle === undefined ? [] : [against('remove it', 'budget', 'resetAfterIdle')]),
+    ...(mapOf(onLimit).action === 'Ask'
+      ? [against('write Hold, and give more with flyball budget add at the hub', 'onLimit', 'action')]
+      : []),
+  ];
+}
+
+/** Findings for an `until` that has the form of a time, but names none, such as 30 February. */
+export function checkUntil({ until }: Fields, path: Path): Finding[] {
+  if (typeof until !== 'string' || parseTimestamp(until) !== undefined) return [];
+  return [invalid([...path, 'until'], 'must be a time with its zone, such as 2027-01-31T18:00:00Z')];
 }
 
 function checkOnLimit(onLimit: Fields, path: Path): Finding[] {
@@ -224,12 +249,12 @@ function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): 
 }
 
 /** Findings for a raw rate; none if it is not strict, or its limit is invalid. */
-function checkStrict(rate: Fields, unit: Unit, path: Path): Finding[] {
+function checkStrict(rate: Fields, unit: Unit, path: Path, hasOverrides: boolean): Finding[] {
   const limit = parseAmount(unit, rate.limit);
   if (rate.strict !== true || limit.kind === 'invalid') return [];
   if (limit.steps === 0) {
     const message = 'has no effect with limit 0, which forbids every call: remove it';
-    return [invalid([...path, 'strict'], message)];
+    return hasOverrides ? [] : [invalid([...path, 'strict'], message)];
   }
   const burst = parseAmount(unit, rate.burst);
   const written = burst.kind === 'invalid' ? undefined : burst.steps;
@@ -242,7 +267,8 @@ function besideLog(unit: Unit, path: Path): Finding {
   return invalid([...path, 'burst'], message);
 }
 
-function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
+/** Findings for the amounts of a strict rate that is not logged. */
+export function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {
     const message = 'is too small to be strict: its bucket would hold one call and never refill; raise it';
@@ -274,7 +300,7 @@ function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
     const amount = parseAmount(unit, mapOf(bound).limit);
     const isZero = amount.kind === 'amount' && amount.steps === 0;
     return at(
-      isZero,
+      isZero && limit.overrides === undefined,
       [...where, 'limit'],
       'leaves nothing to sum: raise it, or deny the tool by restrictedTools',
     );

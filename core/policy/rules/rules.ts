@@ -2,13 +2,14 @@
 // are wrong. They skip missing or malformed values, which the shape check reports.
 
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
-import { parseTimestamp } from '../../common/timestamp.ts';
 import { POLICY_KINDS, type PolicyKind } from '../description.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
 import { TARGET_PARTS } from '../stop-rule.ts';
 import { parseDuration } from '../value/duration.ts';
-import { checkLimit, checkRepeats } from './limit-rules.ts';
+import { checkKeys } from './key-rules.ts';
+import { checkLimit, checkRepeats, checkUntil } from './limit-rules.ts';
+import { checkOverrides } from './override-rules.ts';
 import { checkSessionBounds } from './session-rules.ts';
 import { checkTexts } from './text-rules.ts';
 import { checkWhens } from './when-rules.ts';
@@ -29,9 +30,11 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
     ...checkPurpose(document.spec),
     ...checkSelector(spec.selector, ['spec', 'selector']),
     ...checkSelector(spec.namespaceSelector, ['spec', 'namespaceSelector']),
-    ...limits.flatMap((limit, position) =>
-      isMap(limit) ? checkLimit(limit, ['spec', 'limits', position]) : [],
-    ),
+    ...limits.flatMap((limit, position) => {
+      const path = ['spec', 'limits', position];
+      return isMap(limit) ? [...checkLimit(limit, path), ...checkOverrides(limit, path)] : [];
+    }),
+    ...checkKeys(spec),
     ...checkNames(limits),
     ...checkTools(spec),
     ...checkStops(spec),
@@ -131,9 +134,7 @@ function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding
     );
   if (hasTarget && stop.allCalls !== undefined)
     findings.push(invalid([...path, 'allCalls'], 'does not go with agent, user, session or tool: remove it'));
-  if (typeof stop.until === 'string' && parseTimestamp(stop.until) === undefined)
-    findings.push(invalid([...path, 'until'], 'must be a time with its zone, such as 2027-01-31T18:00:00Z'));
-  return findings;
+  return [...findings, ...checkUntil(stop, path)];
 }
 
 /** Findings for a `spec` as written. */

@@ -8,7 +8,7 @@ import { parseDuration } from '../value/duration.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The most sessions that one limit counts: it remembers each of them. */
-const MOST_SESSIONS = 10_000;
+export const MOST_SESSIONS = 10_000;
 
 /** Findings of a limit with unit Sessions as written. */
 export function checkSessions(limit: Fields, path: Path): Finding[] {

@@ -12,7 +12,7 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   const findings: Finding[] = [];
   let total = 0;
   let largest: { parts: number; path: Path } = { parts: 0, path: [] };
-  for (const path of pathsOf(spec)) {
+  for (const path of whenPathsOf(spec)) {
     const source = valueAt({ spec }, path);
     if (typeof source !== 'string') continue;
     const read = readWhen(source);
@@ -33,7 +33,9 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   return [...findings, invalid(largest.path, message)];
 }
 
-function pathsOf({ limits, restrictedCalls, requireApproval }: Readonly<Record<string, unknown>>): Path[] {
+/** The places of a `spec` as written that may have an expression. */
+export function whenPathsOf(spec: Readonly<Record<string, unknown>>): Path[] {
+  const { limits, restrictedCalls, requireApproval } = spec;
   return [
     ...listOf(limits).map((_, at) => ['spec', 'limits', at, 'match', 'when']),
     ...listOf(restrictedCalls).map((_, at) => ['spec', 'restrictedCalls', at, 'when']),

@@ -17,12 +17,18 @@ export const ATTRIBUTES = {
   path: ['dyn<string>', 'Path at the upstream, without query; `""` for calls that are not HTTP.'],
   inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
   maxOutputTokens: ['int', 'The output cap that the caller set, over all choices; 0 if it set none.'],
+  keys: [
+    'map<string, string>',
+    'Values of [Custom keys](#custom-keys), only as in `call.keys["label:team"]`; `""` for a missing value.',
+  ],
   args: [
     'dyn',
     'Arguments of a tool call, a map of JSON values; over HTTP the JSON body. `{}` if there are none, an ' +
       'error if they cannot be read. Never recorded.',
   ],
 } as const;
+
+const NO_KEYS: ReadonlyMap<string, string> = new Map();
 
 /** The attributes of one call. Null means unknown, and reading such an attribute is an error. */
 export class CallAttributes {
@@ -43,6 +49,10 @@ export class CallAttributes {
       path: toCel(call.path),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
+      keys:
+        call.keys === undefined
+          ? NO_KEYS
+          : new Map(Object.entries(call.keys).map(([part, value]) => [part, known(value)])),
       args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args),
     };
     Object.assign(this, attributes);

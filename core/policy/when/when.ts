@@ -8,7 +8,8 @@ import {
   ParseError,
   type ParseResult,
 } from '@marcbachmann/cel-js';
-import type { Call } from '../../call/call.ts';
+import type { Call, CustomPart } from '../../call/call.ts';
+import { isCustomPart } from '../../call/custom-parts.ts';
 import { ATTRIBUTES, CallAttributes } from './attributes.ts';
 import { CelJson, compareJson, MAX_ELEMENTS } from './json.ts';
 
@@ -139,6 +140,29 @@ export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): b
   return expression !== undefined && reads(expression.ast);
 }
 
+/** The custom parts that the expression reads. */
+export function customPartsIn(source: string): CustomPart[] {
+  const expression = source.includes('keys') ? parseIfValid(source) : undefined;
+  return expression === undefined ? [] : customPartsBelow(expression.ast);
+}
+
+/** Throws for any other use of `call.keys`: a call carries only the parts that policies name. */
+function customPartsBelow(node: ASTNode): CustomPart[] {
+  if (node.op === '[]' && isKeys(node.args[0])) {
+    const { op, args: part } = node.args[1];
+    if (op === 'value' && typeof part === 'string' && isCustomPart(part)) return [part];
+  }
+  if (!isKeys(node)) return childrenOf(node).flatMap(customPartsBelow);
+  throw new ParseError(
+    'call.keys needs a label, claim or tag in quotes: write call.keys["label:team"]',
+    node,
+  );
+}
+
+function isKeys({ op, args }: ASTNode): boolean {
+  return op === '.' && args[0].args === 'call' && args[1] === 'keys';
+}
+
 /** The texts that the expression compares `call.tool` with. */
 export function toolsNamedBy(source: string): string[] {
   const expression = parseIfValid(source);
@@ -256,6 +280,7 @@ function parse(source: string): ParseResult {
     Object.defineProperty(node, 'input', { value: '' });
     denyLeftOut(node);
   }
+  customPartsBelow(expression.ast);
   const { type, error } = expression.check();
   if (error !== undefined) throw error;
   if (type !== 'bool') throw new ParseError(`it is of type ${type}: compare it with something`);

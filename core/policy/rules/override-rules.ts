@@ -1,0 +1,57 @@
+// Validates `overrides`: each names parts of the limit's key, and gives an amount that the limit itself could have.
+
+import { UNITS, type Unit } from '../../call/unit.ts';
+import { listOf, mapOf } from '../../common/plain-value.ts';
+import { type Finding, invalid, type Path } from '../finding.ts';
+import { MOST_CONCURRENT } from '../policy.ts';
+import { isLogged, MOST_LOGGED } from '../strict.ts';
+import { parseAmount } from '../value/amount.ts';
+import { checkAmount, checkBucket, checkUntil } from './limit-rules.ts';
+import { MOST_SESSIONS } from './session-rules.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const MOST: Partial<Record<Unit, number>> = { Concurrency: MOST_CONCURRENT, Sessions: MOST_SESSIONS };
+
+/** Findings for the overrides of the raw limit at `path`. */
+export function checkOverrides(limit: Fields, path: Path): Finding[] {
+  if (limit.overrides === undefined) return [];
+  const [rate, secondRate] = listOf(limit.rates).map(mapOf);
+  if (secondRate !== undefined)
+    return [invalid([...path, 'overrides'], 'goes only with a single rate: write a limit for each window')];
+  const unit = UNITS.find((known) => known === limit.unit);
+  return listOf(limit.overrides)
+    .map(mapOf)
+    .flatMap((override, position) => {
+      const at = [...path, 'overrides', position];
+      return [
+        ...Object.keys(mapOf(override.key))
+          .filter((part) => !listOf(limit.per).includes(part))
+          .map((part) =>
+            invalid([...at, 'key', part], 'is not in per, so it has no bucket of its own: add it to per'),
+          ),
+        ...(unit === undefined ? [] : checkAmount(override, 'limit', unit, at)),
+        ...(unit === undefined ? [] : checkSize(override, rate, unit, at)),
+        ...checkUntil(override, at),
+      ];
+    });
+}
+
+function checkSize(override: Fields, rate: Fields | undefined, unit: Unit, path: Path): Finding[] {
+  const amount = parseAmount(unit, override.limit);
+  if (amount.kind === 'invalid' || amount.steps === 0) return [];
+  const most = MOST[unit];
+  if (most !== undefined)
+    return amount.steps > most
+      ? [invalid([...path, 'limit'], `must be at most ${most} with unit ${unit}`)]
+      : [];
+  const written = parseAmount(unit, rate?.limit);
+  if (rate?.strict !== true || written.kind === 'invalid') return [];
+  // A key keeps its bucket when an override begins or ends, and a log cannot become a bucket.
+  const isLog = isLogged(unit, written.steps);
+  if (isLog === isLogged(unit, amount.steps)) return isLog ? [] : checkBucket(amount.steps, undefined, path);
+  const message =
+    `must be ${isLog ? 'at most' : 'above'} ${MOST_LOGGED} like the rate's limit, because strict counts up to ` +
+    `${MOST_LOGGED} ${unit} in another way: change it, or remove strict`;
+  return [invalid([...path, 'limit'], message)];
+}
