@@ -42,7 +42,7 @@ export abstract class BucketRows {
   #state = new Float64Array(INITIAL_SLOTS << ROW_SHIFT);
   /** The number of open reservations of each bucket. */
   #open = new Int32Array(INITIAL_SLOTS);
-  /** A token bucket stays this many units below its capacity. */
+  /** A token bucket or drawn budget stays this many units below its capacity. */
   protected withheld = new Float64Array(INITIAL_SLOTS);
   /** The buckets that hold this sidecar's share of a shared bucket. */
   protected readonly shares = new Set<Slot>();
@@ -91,6 +91,11 @@ export abstract class BucketRows {
 
   capacityOf(slot: Slot): number {
     return this.at(slot, CAPACITY);
+  }
+
+  /** The units of a budget that the hub has not leased to this cluster; 0 unless the bucket is drawn. */
+  undrawnOf(slot: Slot): number {
+    return this.isBudget(slot) ? (this.withheld[slot] as number) : 0;
   }
 
   /** The size of a bucket without extras. */
@@ -274,7 +279,7 @@ export abstract class BucketRows {
       // A refund may pay back a debt that a person has reset since.
       this.#state[row + LEVEL] = Math.min(
         this.levelOf(slot) + side.close(mark, unused),
-        this.capacityOf(slot),
+        this.capacityOf(slot) - this.undrawnOf(slot),
       );
       return;
     }

@@ -19,6 +19,8 @@ export type BucketShape = {
   readonly calendar?: Calendar;
   /** Makes a window log or a session set. */
   readonly side?: WindowKind;
+  /** The budget has only the units that its cluster draws from the hub. See chunk-rows.ts. */
+  readonly isDrawn?: true;
 };
 
 /** A budget never refills by monotonic time. */
@@ -34,6 +36,7 @@ export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {
 
 /** True if two shapes of one rule enforce the same. The period is part of a rule's identity, so it is not compared. */
 export function isSameShape(a: BucketShape, b: BucketShape): boolean {
-  const isSameKind = a.side === b.side && a.calendar?.timeZone === b.calendar?.timeZone;
+  const isSameKind =
+    a.side === b.side && a.isDrawn === b.isDrawn && a.calendar?.timeZone === b.calendar?.timeZone;
   return a.capacity === b.capacity && a.limit === b.limit && a.windowMs === b.windowMs && isSameKind;
 }

@@ -1,11 +1,11 @@
-// The state of all buckets, in layers over the same rows: bucket-rows.ts, budget-rows.ts, lease-rows.ts and this file.
-// This one edits limits, saves and resumes use, and computes waits. Invariants:
+// The state of all buckets, in layers over the same rows: bucket-rows.ts, budget-rows.ts, lease-rows.ts, chunk-rows.ts
+// and this file. This one edits limits, saves and resumes use, and computes waits. Invariants:
 // - An edit of a limit forgets no use: what was used stays used, or is remembered as forgiven.
 // - Only a bucket that equals a new one is forgettable, so an eviction resets no limit.
 
 import { FIELDS } from './bucket-rows.ts';
 import type { BucketShape, Slot } from './bucket-shape.ts';
-import { LeaseRows } from './lease-rows.ts';
+import { ChunkRows } from './chunk-rows.ts';
 import { msToRefill } from './refill.ts';
 import { regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
@@ -21,7 +21,7 @@ type ElsewhereUse = {
 };
 
 /** Buckets of every kind, by slot. */
-export class BucketTable extends LeaseRows {
+export class BucketTable extends ChunkRows {
   /** Units that open calls of other processes may refund to a budget. No entry if they have no call open. */
   readonly #heldElsewhere = new Map<Slot, number>();
 
@@ -33,10 +33,12 @@ export class BucketTable extends LeaseRows {
   /** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
   isForgettable(slot: Slot, nowMs: number): boolean {
     if (this.isOpen(slot) || this.shares.has(slot) || this.extrasOf(slot) !== undefined) return false;
+    if ((this.chunkAt(slot) ?? this.accountsAt(slot)) !== undefined) return false;
     // A new budget could hand out a period that this one has handed out.
     if (this.isBudget(slot) && this.budgetOf(slot).doubtsClock(nowMs)) return false;
     this.refill(slot, nowMs);
-    return this.levelOf(slot) >= this.capacityOf(slot) && this.forgiven.of(slot, this.at(slot, WINDOW)) === 0;
+    const isFull = this.levelOf(slot) + this.undrawnOf(slot) >= this.capacityOf(slot);
+    return isFull && this.forgiven.of(slot, this.at(slot, WINDOW)) === 0;
   }
 
   /** Gives a bucket a new shape. Its use (capacity - level) stays, but a lower limit puts no token bucket into debt. */
@@ -61,17 +63,21 @@ export class BucketTable extends LeaseRows {
     this.put(slot, LEVEL, this.levelOf(slot) + more - takenBack);
     if (isOther) this.begin(slot, shape);
     else if (this.isEven(slot)) this.#forgive(slot, -more);
+    if (this.isBudget(slot)) this.setDrawn(slot, shape.isDrawn === true);
   }
 
   /** The use of a bucket now, as it is saved. Refill it first. */
   useOf(slot: Slot, nowMs: number): SavedUse {
-    const capacity = this.capacityOf(slot);
+    const capacity = this.capacityOf(slot) - this.undrawnOf(slot);
     const used = capacity - this.levelOf(slot) - (this.leased.get(slot)?.aside ?? 0);
     const wallMs = this.wallMs(nowMs);
     if (this.isBudget(slot)) {
       const { endMs, lowered, extras, idleEnd, setBack } = this.budgetOf(slot);
-      const use = { used, wallMs, mostAllowed: this.limitOf(slot) + lowered, periodEndMs: endMs };
-      return (extras ?? idleEnd ?? setBack) === undefined ? use : { ...use, extras, idleEnd, setBack };
+      const [chunk, accounts] = [this.chunkAt(slot), this.accountsAt(slot)];
+      const mostAllowed = this.isDrawn(slot) ? capacity : this.limitOf(slot) + lowered;
+      const use = { used, wallMs, mostAllowed, periodEndMs: endMs };
+      const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
+      return isPlain ? use : { ...use, extras, idleEnd, setBack, chunk, accounts };
     }
     const forgiven = this.forgiven.of(slot, this.at(slot, WINDOW));
     return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
@@ -101,7 +107,7 @@ export class BucketTable extends LeaseRows {
     }
     const used = this.usedSince(slot, saved, nowMs);
     if (this.isBudget(slot)) this.#adoptSaved(slot, saved, nowMs);
-    this.put(slot, LEVEL, this.capacityOf(slot) - used);
+    this.put(slot, LEVEL, this.capacityOf(slot) - this.undrawnOf(slot) - used);
     if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
     if (this.sides[slot] === undefined && used > 0)
       this.put(slot, FRACTION, regained(saved, this.shapeOf(slot), this.wallMs(nowMs)).part);
@@ -187,6 +193,8 @@ export class BucketTable extends LeaseRows {
     const isRunning = saved !== undefined && this.budgetOf(slot).isRunning(saved, this.wallMs(nowMs));
     this.setExtras(slot, isRunning ? saved.extras : undefined);
     this.setIdleEnd(slot, saved?.idleEnd);
+    this.setChunk(slot, saved?.chunk);
+    this.setAccounts(slot, saved?.accounts);
   }
 
   /** Forgives up to `most` units of a token bucket's debt. Earlier reservations then get no refund. */

@@ -3,6 +3,7 @@
 
 import type { BucketShape } from './bucket-shape.ts';
 import type { SetBack } from './budget-period.ts';
+import type { Chunk, ChunkAccount } from './chunk.ts';
 import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
 
@@ -26,6 +27,9 @@ export type SavedUse = {
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
   readonly setBack?: SetBack | undefined;
+  /** Of a budget over all clusters: the chunk in a cluster, or the clusters' accounts at the hub. */
+  readonly chunk?: Chunk | undefined;
+  readonly accounts?: readonly ChunkAccount[] | undefined;
 };
 
 /** The saved use of a window bucket may be older than its latest charge by this fraction of the window. */

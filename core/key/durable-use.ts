@@ -199,6 +199,17 @@ export class DurableUse {
     return extras !== undefined && extras !== this.#tracked.get(slot)?.saved?.extras;
   }
 
+  /** True if this budget's chunk, or its accounts of chunks, differ from the saved ones. */
+  hasUnsavedChunks(slot: Slot): boolean {
+    const saved = this.#tracked.get(slot)?.saved;
+    return saved?.chunk !== this.#buckets.chunkAt(slot) || saved?.accounts !== this.#buckets.accountsAt(slot);
+  }
+
+  /** The name of a bucket that exists. */
+  nameOf(slot: Slot): BucketName {
+    return this.#names.get(slot) as BucketName; // Every bucket is passed to `track`.
+  }
+
   /** The use that must be saved; undefined if there is none. It stays due until `written`. */
   due(nowMs: number): DueUse | undefined {
     this.#locked = undefined;
@@ -217,7 +228,7 @@ export class DurableUse {
     const slots: Slot[] = [];
     for (const [slot, { name, saved }] of this.#tracked) {
       const use = this.#use(slot, nowMs);
-      if (use.used > 0 || (use.extras ?? use.setBack) !== undefined) {
+      if (use.used > 0 || (use.extras ?? use.setBack ?? use.chunk ?? use.accounts) !== undefined) {
         records.push({ ...name, ...use });
         slots.push(slot);
       } else if (saved !== undefined) forgotten.push(name);
@@ -271,7 +282,7 @@ export class DurableUse {
   }
 
   #isDue(slot: Slot, nowMs: number): boolean {
-    if (this.hasUnsavedExtras(slot)) return true;
+    if (this.hasUnsavedExtras(slot) || this.hasUnsavedChunks(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
     const { saved, held } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
     if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
@@ -282,7 +293,14 @@ export class DurableUse {
     }
     if (saved === undefined || this.#buckets.isStale(slot, saved, nowMs)) return used > 0;
     const savedNow = this.#buckets.usedSince(slot, saved, nowMs);
-    return used > savedNow || savedNow - used > chunkOf(this.#buckets.limitOf(slot));
+    return used > savedNow || savedNow - used > this.#mostAhead(slot);
+  }
+
+  /** A cluster may lose only a part of what it has drawn and not used. The hub writes each lease anyway. */
+  #mostAhead(slot: Slot): number {
+    const buckets = this.#buckets;
+    if (buckets.accountsAt(slot) !== undefined) return 0;
+    return chunkOf(buckets.isDrawn(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot));
   }
 
   /**
@@ -300,7 +318,8 @@ export class DurableUse {
     if (this.#sharing !== undefined) return { ...tracked.name, ...use, held: this.#sharing.heldOf(slot) };
     const capacity = this.#buckets.limitOf(slot);
     const most = Math.max(use.used, Math.max(capacity, use.mostAllowed) + (use.extras?.units ?? 0));
-    return { ...tracked.name, ...use, used: Math.min(use.used + Math.ceil(chunkOf(capacity) / 2), most) };
+    const ahead = Math.ceil(this.#mostAhead(slot) / 2);
+    return { ...tracked.name, ...use, used: Math.min(use.used + ahead, most) };
   }
 
   #use(slot: Slot, nowMs: number): SavedUse {

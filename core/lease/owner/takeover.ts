@@ -5,6 +5,7 @@ import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
 import type { KeyBounds, Past } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
+import type { ChunkRole } from '../protocol/chunk-messages.ts';
 import { atOwnerMs, GRANT_MEMORY_MS } from '../protocol/clocks.ts';
 import type { HeldShare } from './held-share.ts';
 import type { BudgetShares } from './share-size.ts';
@@ -32,6 +33,8 @@ export type OwnerStart = {
   readonly heldShares?: readonly HeldShare[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
+  /** Without a role, budgets over all clusters get no units. */
+  readonly chunks?: ChunkRole | undefined;
 };
 
 /** The longest wait for sidecars to report their running calls. */
