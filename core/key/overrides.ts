@@ -1,0 +1,59 @@
+// The amount that a key has under a rule with overrides.
+// Invariant: it depends only on the rule, the key's values and the wall clock. So every process derives the same one,
+// and no message carries it.
+
+import { UNKNOWN } from '../call/call.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
+
+/** Whether a glob matches the value of a key part. No wildcard matches a missing value. */
+export function matchesValue(glob: string, value: string): boolean {
+  return value === UNKNOWN ? glob === UNKNOWN : matchesGlob(glob, value);
+}
+
+/** The position of the first override that matches these values of `per`; -1 for none. Ignores `untilMs`. */
+export function overrideOf({ per, overrides = [] }: LimitRule, values: readonly string[]): number {
+  return overrides.findIndex(({ key }) =>
+    per.every((part, at) => key[part] === undefined || matchesValue(key[part], values[at] ?? UNKNOWN)),
+  );
+}
+
+/** The position of the override for overflow buckets, which have the lowest amount above 0; -1 for the written one. */
+export function overflowOverrideOf(rule: LimitRule): number {
+  const quotas = variantsOf(rule).map(({ quota }) => quota || Number.POSITIVE_INFINITY);
+  return quotas.indexOf(Math.min(...quotas)) - 1;
+}
+
+/** The rule with the amount of the key that has these values of `per`. Ignores `untilMs`: see `unexpiredAt`. */
+export function ruleFor(rule: LimitRule, values: readonly string[]): LimitRule {
+  return rule.overrides?.[overrideOf(rule, values)]?.rule ?? rule;
+}
+
+/** The rule itself, then its variant for each override. */
+export function variantsOf(rule: LimitRule): readonly LimitRule[] {
+  return [rule, ...(rule.overrides ?? []).map((override) => override.rule)];
+}
+
+/** The variant with the highest amount. */
+export function largestOf(rule: LimitRule): LimitRule {
+  return (
+    rule.overrides?.reduce((most, each) => (each.rule.quota > most.quota ? each.rule : most), rule) ?? rule
+  );
+}
+
+/** The rule without the overrides that have expired by `wallMs`. */
+export function unexpiredAt(rule: LimitRule, wallMs: number): LimitRule {
+  if (rule.overrides === undefined) return rule;
+  const { overrides, ...written } = rule;
+  // Planned rules are copied with other fields, as for a payer. Their variants must have those too.
+  const unexpired = overrides
+    .filter(({ untilMs }) => untilMs > wallMs)
+    .map((each) => ({ ...each, rule: { ...written, shape: each.rule.shape, quota: each.rule.quota } }));
+  return unexpired.length === 0 ? written : { ...written, overrides: unexpired };
+}
+
+/** The wall-clock times at which overrides of these rules expire, ascending. */
+export function expiriesOf(rules: readonly LimitRule[]): number[] {
+  const times = rules.flatMap(({ overrides = [] }) => overrides.map(({ untilMs }) => untilMs));
+  return times.filter(Number.isFinite).sort((a, b) => a - b);
+}
