@@ -184,6 +184,11 @@ export class DurableUse {
     return slots.some((slot) => this.#touched.has(slot) && this.#buckets.isBudget(slot));
   }
 
+  /** What is saved of a bucket now. */
+  savedOf(slot: Slot): SavedUse | undefined {
+    return this.#tracked.get(slot)?.saved;
+  }
+
   /** True if everything that other processes have done to this bucket is known. */
   isUpToDate(slot: Slot): boolean {
     return (

@@ -1,0 +1,299 @@
+// The hub's side of a budget over all clusters: it leases chunks of an ordinary bucket, which nothing else spends.
+// See docs/project/lease-design.md and verify/slots.pml. For each key and period:
+// - An account's `leasedTotal` is at least its cluster's, and its `returned` at most. Both ends save a total before
+//   they tell it, and merge by maximum. While a cluster is awaited that is in doubt, so nothing is leased.
+// - The bucket is charged `leasedTotal - returned` of every account. A lease takes only what is left beyond the `most`
+//   of accounts of other periods, since their sidecars may still spend that much.
+// A cluster spends at most its own `leasedTotal - returned`, so all together stay within the amount. No timeout frees
+// a unit: time and `spent` only decide who gets the free ones.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { ChunkAccount } from '../../bucket/chunk.ts';
+import type { Decider } from '../../decide/decider.ts';
+import type { LimitTables } from '../../decide/shared-buckets.ts';
+import type { BucketName, DurableUse } from '../../key/durable-use.ts';
+import { fromBucketName } from '../../key/key-name.ts';
+import { overrideOf } from '../../key/overrides.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import {
+  type Awaited,
+  type ChunkAnswer,
+  type ChunkReport,
+  type ChunkRole,
+  type ClusterSpend,
+  type Draw,
+  type DrawReply,
+  MOST_CHUNKS,
+} from '../protocol/chunk-messages.ts';
+import { AwaitedClusters } from './awaited-clusters.ts';
+
+/** How long a key stays recalled. A cluster with a chunk draws every second, so each learns of it. */
+const RECALL_MS = 3_000;
+
+/** No call waits for the units of a cluster that has been silent for this long. */
+const SILENT_MS = 10_000;
+
+const NO_TOTALS = { leasedTotal: 0, returned: 0, leasedBefore: 0, most: 0 };
+const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'leasedBefore', 'most'] as const;
+
+/** An answer. It is sent once the bucket's record has `account` for its cluster. */
+type Promised = {
+  readonly answer: ChunkAnswer;
+  readonly slot?: Slot;
+  readonly account?: ChunkAccount | undefined;
+};
+
+/** The accounts of all clusters in one shard. Callers wake the owner after `take`, so that it saves them. */
+export class ChunkLedger {
+  readonly #budgets: Decider['budgets'];
+  readonly #durable: DurableUse;
+  readonly #tables: LimitTables;
+  readonly #clusters: ReadonlySet<string>;
+  readonly #awaited: AwaitedClusters;
+  readonly #unanswered = new Map<string, { readonly draw: Draw; readonly answers: readonly Promised[] }>();
+  /** When each recall ends. */
+  readonly #recalls = new Map<Slot, number>();
+  readonly #seenMs = new Map<string, number>();
+  #startedMs: number | undefined;
+  #rules: readonly LimitRule[] = [];
+
+  constructor(
+    decider: Pick<Decider, 'budgets' | 'ownerBuckets' | 'durable'>,
+    role: ChunkRole & { kind: 'hub' },
+  ) {
+    this.#budgets = decider.budgets;
+    this.#durable = decider.durable as DurableUse; // An owner always saves use.
+    this.#tables = decider.ownerBuckets.tables;
+    this.#clusters = new Set(role.clusters);
+    this.#awaited = new AwaitedClusters(role);
+  }
+
+  /** To save whenever it is another object. It shrinks only once the totals that allow that are saved. */
+  get awaited(): Awaited {
+    return this.#awaited.list;
+  }
+
+  /** Call this whenever the decider's rules have changed. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    this.#startedMs ??= nowMs;
+    this.#rules = rules.filter(({ spansClusters }) => spansClusters);
+    for (const rule of this.#rules)
+      for (const { slot } of this.#tables.keys.entriesOf(rule)) this.#changed(slot, false, nowMs);
+  }
+
+  /** Applies a cluster's draw. An earlier one that is still unanswered gets no reply. */
+  take(cluster: string, draw: Draw, nowMs: number): void {
+    this.#seenMs.set(cluster, nowMs);
+    const answers = draw.chunks.map((report) => this.#takeReport(cluster, report, nowMs));
+    this.#unanswered.set(cluster, { draw, answers: [...answers, ...this.#recall(cluster, answers, nowMs)] });
+  }
+
+  /** The reply to a cluster's last draw, once. Undefined until the totals in it are saved. */
+  takeReply(cluster: string, nowMs: number): DrawReply | undefined {
+    const open = this.#unanswered.get(cluster);
+    // Only its own account counts: with many clusters, some other one is nearly always unsaved.
+    const isSaved = ({ slot, account }: Promised): boolean =>
+      slot === undefined || isSameLease(account, accountIn(this.#durable.savedOf(slot)?.accounts, cluster));
+    if (open === undefined || !open.answers.every(isSaved)) return undefined;
+    this.#unanswered.delete(cluster);
+    const session = this.#awaited.saved(cluster, open.draw.isComplete ? open.draw.session : undefined, nowMs);
+    return { session, chunks: open.answers.map(({ answer }) => answer) };
+  }
+
+  /** What each cluster has spent and holds in the running periods. What is set aside for it counts as held. */
+  spend(nowMs: number): readonly ClusterSpend[] {
+    const { buckets, keys } = this.#tables;
+    return this.#rules.flatMap((rule) =>
+      [...keys.entriesOf(rule)].flatMap(({ slot, key }) =>
+        (buckets.accountsAt(slot) ?? []).map((account) => {
+          const { cluster, spent, periodEndMs, most } = account;
+          const use =
+            periodEndMs === buckets.periodEndMs(slot)
+              ? { spent, held: heldOf(account) }
+              : { spent: 0, held: most };
+          return { cluster, rule, key, ...use, silentMs: this.#silentMs(cluster, nowMs) };
+        }),
+      ),
+    );
+  }
+
+  #takeReport(cluster: string, report: ChunkReport, nowMs: number): Promised {
+    const { name, holder, periodEndMs } = report;
+    const nothing = { name, holder, periodEndMs, ...NO_TOTALS, share: 0, elsewhere: 0 };
+    const slot = this.#find(name, nowMs);
+    const isKnown = typeof slot !== 'string';
+    const known = isKnown ? accountIn(this.#accountsAt(slot), cluster) : undefined;
+    if (periodEndMs === 0) {
+      if (isKnown && known !== undefined && !this.#isRunning(slot, known))
+        this.#put(slot, { ...known, ...NO_TOTALS });
+      return { answer: nothing };
+    }
+    if (!isKnown || !this.#isRunning(slot, report)) {
+      this.#awaited.refused(cluster, report, nowMs);
+      return { answer: { ...nothing, refusal: isKnown ? 'period' : slot } };
+    }
+    const merged = merge(
+      known?.periodEndMs === periodEndMs ? known : { ...NO_TOTALS, holder },
+      report,
+      cluster,
+    );
+    this.#put(slot, merged);
+    return this.#lease(slot, merged, report, nowMs);
+  }
+
+  #find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
+    if (this.#tables.keys.ruleOf(name.ruleId)?.spansClusters !== true) return 'unknown';
+    return name.kind === 'key' ? this.#budgets.find(name, nowMs) : 'overflow';
+  }
+
+  /** Fills the chunk up to its share, and recalls the other chunks if waiting calls need more than is free. */
+  #lease(
+    slot: Slot,
+    merged: ChunkAccount,
+    { name, level, lacking, wanted }: ChunkReport,
+    nowMs: number,
+  ): Promised {
+    const accounts = this.#accountsAt(slot);
+    const free = this.#freeIn(slot);
+    const left = free + sum(accounts, (each) => this.#heldIn(slot, each));
+    // Chunks shrink with what is left, so that the last units are not scattered over all clusters.
+    const fair = Math.floor(left / (2 * Math.max(1, accounts.length)));
+    const isRecalled = free < 0 || (lacking === 0 && nowMs < (this.#recalls.get(slot) ?? 0));
+    const share = isRecalled ? 0 : Math.min(wanted, Math.max(level + lacking, fair));
+    const isBlocked = this.#awaited.blocks(name.ruleId);
+    const more = isBlocked ? 0 : Math.max(0, Math.min(share - heldOf(merged), free));
+    const held = heldOf(merged) + more;
+    const account = { ...merged, leasedTotal: merged.leasedTotal + more, most: Math.max(merged.most, held) };
+    this.#put(slot, account);
+    this.#changed(slot, !isBlocked && lacking > 0 && held < level + lacking, nowMs);
+    return this.#promise(slot, account, share, nowMs);
+  }
+
+  /** Replaces an account, and charges the bucket the difference. */
+  #put(slot: Slot, account: ChunkAccount): void {
+    const { buckets } = this.#tables;
+    const before = this.#accountsAt(slot);
+    const kept = account.leasedTotal + account.most > 0 ? account : undefined;
+    const others = before.filter(
+      (each) =>
+        each.cluster !== account.cluster && (this.#isRunning(slot, each) || this.#clusters.has(each.cluster)),
+    );
+    const after = kept === undefined ? others : [...others, kept];
+    const chargeOf = (each: ChunkAccount): number =>
+      this.#isRunning(slot, each) ? each.leasedTotal - each.returned : 0;
+    // A clock that jumped ahead and back has reset the bucket within the period. It is then charged all again.
+    const charged = Math.min(sum(before, chargeOf), buckets.capacityOf(slot) - buckets.levelOf(slot));
+    const more = sum(after, chargeOf) - charged;
+    buckets.chargeMore(slot, more);
+    buckets.setAccounts(slot, after.length > 0 ? after : undefined);
+    if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
+  }
+
+  /** Shows held units as unspent in views, and recalls them if they are needed or the bucket is in debt. */
+  #changed(slot: Slot, isShort: boolean, nowMs: number): void {
+    const running = this.#accountsAt(slot).filter((each) => this.#isRunning(slot, each));
+    this.#tables.standings.setElsewhere(
+      slot,
+      sum(running, (each) => this.#heldIn(slot, each)),
+    );
+    if (isShort || this.#freeIn(slot) < 0) this.#recalls.set(slot, nowMs + RECALL_MS);
+  }
+
+  /** The answers that recall the chunks which a cluster holds and has not reported. */
+  #recall(cluster: string, reported: readonly Promised[], nowMs: number): Promised[] {
+    const slots = new Set(reported.map(({ slot }) => slot));
+    const answers: Promised[] = [];
+    for (const [slot, endMs] of this.#recalls) {
+      const account = accountIn(this.#accountsAt(slot), cluster);
+      if (nowMs >= endMs) this.#recalls.delete(slot);
+      else if (
+        account !== undefined &&
+        this.#isRunning(slot, account) &&
+        heldOf(account) > 0 &&
+        !slots.has(slot)
+      )
+        answers.push(this.#promise(slot, account, 0, nowMs));
+      if (answers.length === MOST_CHUNKS) break;
+    }
+    return answers;
+  }
+
+  #promise(slot: Slot, account: ChunkAccount, share: number, nowMs: number): Promised {
+    const { cluster, spent: _, ...totals } = account;
+    const name = this.#durable.nameOf(slot);
+    const accounts = this.#accountsAt(slot);
+    const reachable = accounts.filter(
+      (each) => each.cluster !== cluster && this.#silentMs(each.cluster, nowMs) < SILENT_MS,
+    );
+    const elsewhere = Math.max(0, this.#freeIn(slot) + sum(reachable, (each) => this.#heldIn(slot, each)));
+    const answer = { name, ...totals, share, elsewhere, untilMs: this.#untilMsOf(name) };
+    return { slot, account: accountIn(accounts, cluster), answer };
+  }
+
+  /** When the key's amount ends, if an override gives it. The next amount may be lower than what is leased. */
+  #untilMsOf(name: BucketName): number | undefined {
+    const [rule, address] = [this.#tables.keys.ruleOf(name.ruleId), fromBucketName(name)];
+    if (rule === undefined || address.kind !== 'key') return undefined;
+    const untilMs = rule.overrides?.[overrideOf(rule, address.key.values)]?.untilMs;
+    return Number.isFinite(untilMs) ? untilMs : undefined;
+  }
+
+  /** The units that may be leased. Negative if clusters may spend more than is left. */
+  #freeIn(slot: Slot): number {
+    const ended = this.#accountsAt(slot).filter((each) => !this.#isRunning(slot, each));
+    return this.#tables.buckets.levelOf(slot) - sum(ended, (each) => this.#heldIn(slot, each));
+  }
+
+  /** What a cluster may still spend in the running period. Nothing once a person has written it off. */
+  #heldIn(slot: Slot, account: ChunkAccount): number {
+    if (!this.#clusters.has(account.cluster)) return 0;
+    return this.#isRunning(slot, account) ? heldOf(account) : account.most;
+  }
+
+  #isRunning(slot: Slot, { periodEndMs }: Pick<ChunkAccount, 'periodEndMs'>): boolean {
+    return periodEndMs === this.#tables.buckets.periodEndMs(slot);
+  }
+
+  #accountsAt(slot: Slot): readonly ChunkAccount[] {
+    return this.#tables.buckets.accountsAt(slot) ?? [];
+  }
+
+  #silentMs(cluster: string, nowMs: number): number {
+    return nowMs - (this.#seenMs.get(cluster) ?? this.#startedMs ?? nowMs);
+  }
+}
+
+/** The account after a report of its period. */
+function merge(
+  known: Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>,
+  report: ChunkReport,
+  cluster: string,
+): ChunkAccount {
+  const { holder, periodEndMs } = report;
+  // A new holder cannot know what earlier ones have spent, so all that they were leased counts as spent.
+  const leasedBefore = holder === known.holder ? known.leasedBefore : known.leasedTotal;
+  const leasedTotal = Math.max(known.leasedTotal, report.leasedTotal + report.debt);
+  const returned = Math.max(known.returned, Math.min(report.returned, report.leasedTotal));
+  const used = report.leasedTotal + report.debt - report.returned - report.level;
+  const untold = report.leasedTotal < leasedBefore ? leasedBefore - returned : 0;
+  const spent = Math.min(leasedTotal - returned, Math.max(0, used, untold));
+  const most = Math.max(known.most, report.most);
+  return { cluster, holder, periodEndMs, leasedTotal, returned, leasedBefore, most, spent };
+}
+
+function heldOf({ leasedTotal, returned, spent }: ChunkAccount): number {
+  return leasedTotal - returned - spent;
+}
+
+/** True if the accounts differ at most in `spent`, which is not worth a write. */
+function isSameLease(a: ChunkAccount | undefined, b: ChunkAccount | undefined): boolean {
+  return LEASE_FIELDS.every((field) => a?.[field] === b?.[field]);
+}
+
+function accountIn(accounts: readonly ChunkAccount[] | undefined, cluster: string): ChunkAccount | undefined {
+  return accounts?.find((each) => each.cluster === cluster);
+}
+
+function sum(accounts: readonly ChunkAccount[], unitsOf: (account: ChunkAccount) => number): number {
+  return accounts.reduce((units, each) => units + unitsOf(each), 0);
+}
