@@ -23,6 +23,7 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
     'there are more keys than are counted apart, and this one shares its bucket with others: edit the policy',
   'too-large': 'the amount is too large to count exactly: give a smaller one',
   expired: 'its period has ended meanwhile',
+  'at-hub': 'this budget is over all clusters: give the command to the hub',
   'no-such-act': 'nothing with this id is known of this key in its period: see the command budget history',
   spent: 'all of it is spent, held by open calls, or taken back already',
   pending: 'it is not saved yet, and may still happen',

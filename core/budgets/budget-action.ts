@@ -38,6 +38,7 @@ export type BudgetFigures = {
  *
  * - unknown: no such budget is active.
  * - forbidden: the budget's limit is 0, which no amount overrides.
+ * - at-hub: the budget is over all clusters, so only the hub changes it.
  * - overflow: the key found no room for its own bucket.
  * - too-large: the total could not be counted exactly.
  * - expired: the action is from an earlier period, or older than the actions that are remembered.
@@ -48,6 +49,7 @@ export type BudgetFigures = {
 const FAILURES = [
   'unknown',
   'forbidden',
+  'at-hub',
   'overflow',
   'too-large',
   'expired',

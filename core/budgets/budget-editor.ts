@@ -45,6 +45,7 @@ export class BudgetEditor {
   change(action: BudgetAction, nowMs: number): BudgetResult {
     const slot = this.find(action.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
+    if (this.#tables.buckets.isDrawn(slot)) return { outcome: 'at-hub' };
     const { result, extras } = changeExtras(this.#stateOf(slot, nowMs), action);
     if (extras === undefined) return result;
     this.#tables.buckets.setExtras(slot, extras);
@@ -73,7 +74,7 @@ export class BudgetEditor {
   #stateOf(slot: Slot, nowMs: number): BudgetState {
     const { buckets, standings, returnableOf } = this.#tables;
     const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot)];
-    const taken = buckets.capacityOf(slot) - buckets.levelOf(slot);
+    const taken = buckets.capacityOf(slot) - buckets.undrawnOf(slot) - buckets.levelOf(slot);
     return {
       held,
       leased,

@@ -55,6 +55,8 @@ export class Standings {
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
+  /** For drawn budgets: the units that the hub and other clusters have left. */
+  readonly #outside = new Map<Slot, number>();
   readonly #use = new UseRateMeter();
   /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
   readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
@@ -81,6 +83,18 @@ export class Standings {
   elsewhereOf(slot: Slot): number {
     const units = this.#elsewhere.get(slot);
     return typeof units === 'number' ? units : 0;
+  }
+
+  /** Sets how many units of a drawn budget are left outside this cluster. Undefined: the hub has not told. */
+  setOutside(slot: Slot, units: number | undefined): void {
+    if (units === undefined) this.#outside.delete(slot);
+    else this.#outside.set(slot, units);
+  }
+
+  /** Those units; 0 for other buckets. Until the hub has told them, all that this cluster has not drawn. */
+  outsideOf(slot: Slot): number {
+    if (!this.#buckets.isDrawn(slot)) return 0;
+    return this.#outside.get(slot) ?? Math.max(0, this.#buckets.undrawnOf(slot));
   }
 
   /** Counts units that calls have used towards `usedPerS`. */
@@ -205,12 +219,13 @@ export class Standings {
   forget(slot: Slot): void {
     this.#bands.forget(slot);
     this.#elsewhere.delete(slot);
+    this.#outside.delete(slot);
     this.#use.forget(slot);
     this.#denied.delete(slot);
   }
 
   #leftOf({ shape }: LimitRule, slot: Slot): number {
-    const level = this.#buckets.levelOf(slot);
+    const level = this.#buckets.levelOf(slot) + (shape.isDrawn ? this.outsideOf(slot) : 0);
     const elsewhere = this.#elsewhere.get(slot);
     return typeof elsewhere !== 'number'
       ? level

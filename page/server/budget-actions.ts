@@ -17,6 +17,7 @@ import { toUndoToken } from './undo-token.ts';
 const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {
   unknown: ['NOT_FOUND', 'This budget is not active any more.'],
   forbidden: ['INVALID', 'Its limit is 0, which forbids every call: edit the policy.'],
+  'at-hub': ['INVALID', 'This budget is over all clusters: change it at the hub.'],
   overflow: ['INVALID', 'This key shares its budget with others that found no room: edit the policy.'],
   'too-large': ['INVALID', 'So much cannot be counted exactly: allow less.'],
   expired: ['CONFLICT', 'The period of this budget has ended meanwhile.'],

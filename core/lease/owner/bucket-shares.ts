@@ -176,7 +176,7 @@ export class BucketShares implements BucketStatus {
       share: this.granter.targetShare(account, nowMs),
       isCalm: this.isCalm(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: Math.max(0, this.left - account.leased),
+      elsewhere: Math.max(0, this.left - account.leased) + this.free.outside,
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
       turnMs: this.granter.roundWaitMs(account, nowMs),

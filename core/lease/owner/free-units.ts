@@ -66,6 +66,17 @@ export class FreeUnits {
     return this.#aside;
   }
 
+  /** Of a budget over all clusters: the units that the hub and other clusters have left. Otherwise 0. */
+  get outside(): number {
+    return this.#tables.standings.outsideOf(this.slot);
+  }
+
+  /** The bound of all shares together. Shares outlast their period, and the hub sets only this much aside for them. */
+  get mostLeased(): number {
+    const { buckets } = this.#tables;
+    return buckets.isDrawn(this.slot) ? (buckets.chunkAt(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
+  }
+
   /** The end of a budget's period by the wall clock; 0 for other limits. */
   get periodEndMs(): number {
     return this.#tables.buckets.periodEndMs(this.slot);

@@ -87,7 +87,8 @@ export class LeaseGranter {
     if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
     if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
     const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
-    const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare);
+    const room = free.mostLeased - this.#bucket.leased;
+    const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare, room);
     if (units <= 0) return 0;
     this.#rounds?.took(id, units);
     return units;
@@ -245,7 +246,7 @@ export class LeaseGranter {
     const { hourlyUse, report } = account;
     const share = Math.min(
       fraction * (this.#rounds ? leasableInRounds(this.#limit) : leasable(this.#limit, this.#bucket.left)),
-      hourlyUse === undefined ? Number.POSITIVE_INFINITY : mostOfBudget(hourlyUse, report, nowMs),
+      hourlyUse === undefined ? Number.POSITIVE_INFINITY : mostOfBudget(hourlyUse, report.typical, nowMs),
     );
     return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }

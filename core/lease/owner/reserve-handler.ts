@@ -5,7 +5,7 @@
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
-import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
+import { denyOwnerless, denyUndrawn, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
@@ -13,6 +13,7 @@ import type { HeldCall } from '../../queue/hold-queue.ts';
 import { afterWait, type ReserveRequest, type SidecarReport } from '../protocol/reserve-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
+import type { ChunkHolder } from './chunk-holder.ts';
 import type { OwnerSession } from './owner-session.ts';
 import type { ReserveGrants } from './reserve-grants.ts';
 import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
@@ -29,12 +30,16 @@ const UNKNOWN_HOLD_MS = 15_000;
 const MAX_UNKNOWN_HOLDS = 1_024;
 const UNKNOWN_RETRY_MS = 100;
 
+/** The longest wait for the hub. It is enough to recall the chunks of other clusters. */
+const DRAW_HOLD_MS = 3_000;
+
 /** The state of the `ShardOwner` that the handler works on. */
 export type ReserveHandlerContext = {
   readonly decider: Decider;
   readonly grants: ReserveGrants;
   readonly shares: ShardShares;
   readonly slots: SlotLeases;
+  readonly holder: ChunkHolder | undefined;
   readonly takeover: Takeover;
   readonly sessions: ReadonlyMap<string, OwnerSession>;
   readonly weightOf: Sidecars['weightOf'];
@@ -46,6 +51,7 @@ export class ReserveHandler {
   readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
   readonly #slots: SlotLeases;
+  readonly #holder: ChunkHolder | undefined;
   readonly #takeover: Takeover;
   readonly #sessions: ReserveHandlerContext['sessions'];
   readonly #weightOf: ReserveHandlerContext['weightOf'];
@@ -60,11 +66,21 @@ export class ReserveHandler {
   /** The revision of the active policies; -1 before the first. */
   #revision = -1;
 
-  constructor({ decider, grants, shares, slots, takeover, sessions, weightOf }: ReserveHandlerContext) {
+  constructor({
+    decider,
+    grants,
+    shares,
+    slots,
+    holder,
+    takeover,
+    sessions,
+    weightOf,
+  }: ReserveHandlerContext) {
     this.#decider = decider;
     this.#grants = grants;
     this.#shares = shares;
     this.#slots = slots;
+    this.#holder = holder;
     this.#takeover = takeover;
     this.#sessions = sessions;
     this.#weightOf = weightOf;
@@ -107,9 +123,15 @@ export class ReserveHandler {
       const open = this.#held.get(held);
       this.#held.delete(held);
       if (open === undefined) throw new Error('the decider woke a held call that has no reserve request');
-      if (this.#isOutdated(open)) this.#undo(open, decision, nowMs);
+      if (this.#isOutdated(open) || this.#lacksChunk(open, decision, nowMs))
+        this.#undo(open, decision, nowMs);
       else this.#decided(open, decision, nowMs);
     }
+  }
+
+  /** The requests that wait for the hub. */
+  get drawing(): readonly CallAtOwner[] {
+    return [...this.#early].filter(({ drawsUntilMs }) => drawsUntilMs !== undefined).map(toRequestedCall);
   }
 
   /** Cleans up after a request that has ended, in any state. */
@@ -227,11 +249,12 @@ export class ReserveHandler {
     } else this.#decided(open, decision, nowMs);
   }
 
-  /** The decision; undefined while the request waits for recalled units, or for missing sidecars to report. */
+  /** The decision; undefined while the request waits for recalled units, the hub, or missing sidecars to report. */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
     const { forOthers, isUnknown, ...outlook } = this.#shares.beforeRequest(requested, nowMs);
-    const comesByMs = Math.max(outlook.comesByMs, this.#slots.beforeRequest(requested, nowMs));
+    const drawnByMs = this.#drawnByMs(open, requested, nowMs);
+    const comesByMs = Math.max(outlook.comesByMs, this.#slots.beforeRequest(requested, nowMs), drawnByMs);
     const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
     const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
     if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
@@ -242,11 +265,34 @@ export class ReserveHandler {
       this.#early.add(open);
       return undefined;
     }
+    if (open.drawsUntilMs !== undefined)
+      return { kind: 'deny', denial: denyUndrawn(open.request.callerHash) };
     const decision = this.#decider.ownerBuckets.keeping(forOthers, () =>
       this.#decider.decide(decideRequest, nowMs),
     );
     if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(requested, nowMs);
     return decision;
+  }
+
+  /** Until when the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided without it. */
+  #drawnByMs(open: OpenRequest, requested: CallAtOwner, nowMs: number): number {
+    const outlook = this.#holder?.governs(requested)
+      ? this.#holder.beforeRequest(requested, nowMs)
+      : 'decide';
+    open.drawsUntilMs = outlook === 'decide' ? undefined : (open.drawsUntilMs ?? nowMs + DRAW_HOLD_MS);
+    const mayWait = outlook === 'wait' && this.#early.size < MAX_UNKNOWN_HOLDS;
+    if (!mayWait || open.drawsUntilMs === undefined) return nowMs;
+    this.#sessions.get(open.sidecar)?.hold(open.drawsUntilMs, nowMs);
+    return open.drawsUntilMs;
+  }
+
+  /** Was a held call denied, or its output cap lowered, while its chunk has run short? */
+  #lacksChunk(open: OpenRequest, decision: Woken['decision'], nowMs: number): boolean {
+    if (this.#holder?.governs(open.request) !== true) return false;
+    const cap = decision.kind === 'allow' ? decision.cap?.tokens : undefined;
+    const isLowered = cap !== undefined && cap < (open.request.output?.tokens ?? 0);
+    const isUsedUp = decision.kind === 'deny' && decision.denial.reason === 'BUDGET_EXHAUSTED';
+    return (isLowered || isUsedUp) && this.#holder.beforeRequest(toRequestedCall(open), nowMs) !== 'decide';
   }
 
   #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
@@ -259,7 +305,7 @@ export class ReserveHandler {
     this.#grants.add(open, final, nowMs);
   }
 
-  /** Undoes the decision on a held request whose limit was removed. It then waits for its sidecar's new policies. */
+  /** Undoes the decision on a held request. It is decided again, with its sidecar's new policies or a larger chunk. */
   #undo(open: OpenRequest, decision: Woken['decision'], nowMs: number): void {
     if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };

@@ -29,6 +29,8 @@ export type OpenRequest = {
       };
   /** The grant still takes room in its buckets, because the sidecar may not have used it yet. */
   isWithheld: boolean;
+  /** Set while its cluster's chunk lacks units: until when it waits for the hub. */
+  drawsUntilMs?: number | undefined;
 };
 
 /** How long the request has been held because it did not fit. */

@@ -12,6 +12,8 @@ import { highestIn, NORMAL, type Priorities, type PriorityRule, weightUnder } fr
 import type { KeyStanding } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
 import type { ShareAnswers } from '../protocol/share-messages.ts';
+import { ChunkHolder, toDrawn } from './chunk-holder.ts';
+import { ChunkLedger } from './chunk-ledger.ts';
 import { type HeldShare, isOfSlots, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
@@ -39,6 +41,9 @@ const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
+  /** For budgets over all clusters: a hub has the ledger, and every other owner the holder. */
+  readonly holder: ChunkHolder | undefined;
+  readonly ledger: ChunkLedger | undefined;
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
@@ -83,11 +88,14 @@ export class ShardOwner {
       nowMs,
     );
     this.#grants = new ReserveGrants(this.#decider, this.#shares);
+    if (start.chunks?.kind === 'hub') this.ledger = new ChunkLedger(this.#decider, start.chunks);
+    else this.holder = this.#createHolder(start);
     this.#handler = new ReserveHandler({
       decider: this.#decider,
       grants: this.#grants,
       shares: this.#shares,
       slots: this.#slots,
+      holder: this.holder,
       takeover: this.#takeover,
       sessions: this.#sessions,
       weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
@@ -155,10 +163,11 @@ export class ShardOwner {
     this.#revision = policySet.revision;
     this.#handler.policiesChanged(policySet.revision, nowMs);
     this.#priority = new CappedPriority(policySet.priorityRules);
-    this.#decider.apply(policySet, nowMs);
+    this.#decider.apply(this.holder === undefined ? policySet : toDrawn(policySet), nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
     this.#slots.apply(nowMs);
+    (this.holder ?? this.ledger)?.apply(this.rules, nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -272,6 +281,7 @@ export class ShardOwner {
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     if (nowMs >= this.#slots.nextSweepMs) this.#slots.sweep(nowMs);
+    this.holder?.wake(isNewPeriod, nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -281,6 +291,7 @@ export class ShardOwner {
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
       this.#slots.nextSweepMs,
       this.#handler.nextRetryMs(this.#wokenAtMs),
+      this.holder?.nextWakeMs(this.#wokenAtMs) ?? Number.POSITIVE_INFINITY,
     );
   }
 
@@ -331,6 +342,15 @@ export class ShardOwner {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
+  }
+
+  #createHolder({ shard, chunks }: OwnerStart): ChunkHolder {
+    return new ChunkHolder(shard, chunks?.id, {
+      decider: this.#decider,
+      takeover: this.#takeover,
+      recall: (slot, nowMs) => this.#shares.recallAll(slot, nowMs),
+      waiting: () => this.#handler.drawing,
+    });
   }
 
   #inherit(share: HeldShare): void {

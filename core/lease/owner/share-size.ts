@@ -37,10 +37,10 @@ export function leasable(limit: SharedLimit, left: number): number {
 }
 
 /**
- * The largest share of a budget. With its slack, the sidecar holds at most an hour of its use or five calls, whichever
- * is more. That is all that is lost with it.
+ * The largest share or chunk of a budget. With its slack, the holder has at most an hour of its use or five `typical`
+ * calls, whichever is more. That is all that is lost with it.
  */
-export function mostOfBudget(use: HourlyUse, { typical }: ShareReport, nowMs: number): number {
+export function mostOfBudget(use: HourlyUse, typical: number, nowMs: number): number {
   return Math.max(use.units(typical, nowMs) / SLACK, Math.ceil(FEW_CALLS * typical));
 }
 

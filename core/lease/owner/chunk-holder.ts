@@ -1,0 +1,277 @@
+// A cluster's side of budgets over all clusters: one shard's owner draws chunks from the hub, and returns what it does
+// not need. Calls and sidecars' shares use only the chunk (chunk-rows.ts). Invariants:
+// - Only saved totals are reported. So a unit that the hub has taken back is never spent here, even after a crash.
+// - One draw is open at a time, and only its reply counts. A late one could hold units that a restored hub has forgotten.
+// - `isComplete` follows a report of every saved chunk in that session. A restored hub waits for it.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import { chargeAtOf } from '../../chain/chain.ts';
+import type { Decider } from '../../decide/decider.ts';
+import type { BucketName, DurableUse, UseRecord } from '../../key/durable-use.ts';
+import type { LimitRule, PolicySet } from '../../policy/plan.ts';
+import { type ChunkReport, type Draw, type DrawReply, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
+import { type ChunkContext, HeldChunk } from './held-chunk.ts';
+import type { CallAtOwner } from './shard-shares.ts';
+import type { Takeover } from './takeover.ts';
+
+/** The least time between two draws. */
+const PAUSE_MS = 100;
+/** How often all chunks are checked and the hub is asked, which can recall a chunk only in a reply. */
+const CHECK_MS = 1_000;
+/** A shard without such a budget draws this often: a new hub waits for every shard. */
+const QUIET_MS = 30_000;
+
+/** What the holder needs from its owner. */
+export type HolderContext = Pick<ChunkContext, 'recall'> & {
+  readonly decider: Decider;
+  readonly takeover: Takeover;
+  /** The requests that wait for the hub. */
+  waiting(): Iterable<CallAtOwner>;
+};
+
+/** A chunk has a bucket, or only its record if its rule has never been active at this owner. */
+type Listed = HeldChunk | UseRecord;
+
+type OpenDraw = { readonly isComplete: boolean; readonly reports: ReadonlyMap<Listed, ChunkReport> };
+
+/** The chunks of one shard. Call `ShardOwner.wake` after `take` and `failed`. */
+export class ChunkHolder {
+  readonly #shard: number;
+  readonly #hasHub: boolean;
+  readonly #owner: HolderContext;
+  readonly #context: ChunkContext;
+  readonly #durable: DurableUse;
+  /** The drawn rules by id; undefined before the first policies. */
+  #rules: ReadonlyMap<string, LimitRule> | undefined;
+  readonly #chunks = new Map<Slot, HeldChunk>();
+  readonly #byName = new Map<string, HeldChunk>();
+  #records: readonly UseRecord[];
+  readonly #due = new Set<Listed>();
+  #session = '';
+  /** What has not been reported in this session; undefined once the hub knows that all has. */
+  #unlisted: Set<Listed> | undefined;
+  #open: OpenDraw | undefined;
+  #isCutOff = false;
+  #isAwaited = false;
+  #drawnMs = Number.NEGATIVE_INFINITY;
+  #nextCheckMs = Number.POSITIVE_INFINITY;
+
+  /** Without an `id`, which is unique to this ownership, the cluster has no hub and gets no units. */
+  constructor(shard: number, id: string | undefined, owner: HolderContext) {
+    let holders = 0;
+    const { decider, takeover, recall } = owner;
+    this.#shard = shard;
+    this.#hasHub = id !== undefined;
+    this.#owner = owner;
+    this.#context = { tables: decider.ownerBuckets.tables, recall, nextHolder: () => `${id}-${++holders}` };
+    this.#durable = decider.durable as DurableUse; // An owner saves its use.
+    this.#records = takeover.past.saved?.filter(({ chunk }) => chunk !== undefined) ?? [];
+  }
+
+  /** Call this after the decider has applied these rules. */
+  apply(rules: readonly LimitRule[], nowMs: number): void {
+    this.#rules = new Map(rules.filter(({ shape }) => shape.isDrawn).map((rule) => [rule.id, rule]));
+    const ids = new Set(rules.map(({ id }) => id));
+    for (const record of this.#records) if (ids.has(record.ruleId)) this.#forget(record);
+    this.#records = this.#records.filter(({ ruleId }) => !ids.has(ruleId));
+    this.#nextCheckMs = this.#hasHub ? nowMs : Number.POSITIVE_INFINITY;
+    this.wake(false, nowMs);
+  }
+
+  /** Opens chunks, and finds those that are due. In a new period, sidecars' shares must be charged to it first. */
+  wake(isNewPeriod: boolean, nowMs: number): void {
+    if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !isNewPeriod)) return;
+    const { buckets } = this.#context.tables;
+    this.#nextCheckMs = nowMs + CHECK_MS;
+    for (const slot of buckets.chunkSlots) this.#chunkAt(slot, nowMs);
+    for (const rule of this.#rules.values()) this.#openForDebts(rule, nowMs);
+    for (const chunk of this.#chunks.values()) {
+      if (chunk.isDue(nowMs)) this.#due.add(chunk);
+      const leftMs = Math.ceil(chunk.leftMs(nowMs));
+      if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
+    }
+    for (const record of this.#records)
+      if (record.periodEndMs <= buckets.wallMs(nowMs)) this.#due.add(record);
+  }
+
+  /** The next time after `afterMs` at which `wake` or `takeDraw` has work. A draw that waits for a write has none. */
+  nextWakeMs(afterMs: number): number {
+    const { nextDrawMs } = this;
+    return nextDrawMs > afterMs ? Math.min(nextDrawMs, this.#nextCheckMs) : this.#nextCheckMs;
+  }
+
+  /** From this time on `takeDraw` has a draw, once its totals are saved. */
+  get nextDrawMs(): number {
+    if (!this.#hasHub || this.#rules === undefined || this.#open !== undefined)
+      return Number.POSITIVE_INFINITY;
+    const isUrgent = this.#isAwaited || this.#due.size > 0 || this.#unlisted !== undefined;
+    const pauseMs = isUrgent && !this.#isCutOff ? PAUSE_MS : this.#idleMs;
+    // A missing sidecar may hold a share of the last period, which the hub must learn of as debt.
+    return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
+  }
+
+  /** Takes the draw to send now. Call `take` or `failed` with its result. */
+  takeDraw(nowMs: number): Draw | undefined {
+    if (nowMs < this.nextDrawMs) return undefined;
+    const reports = this.#toReports(nowMs);
+    const isComplete =
+      this.#unlisted?.size === [...reports.keys()].filter((it) => this.#unlisted?.has(it)).length;
+    if (reports.size === 0 && !isComplete && nowMs < this.#drawnMs + this.#idleMs) return undefined;
+    this.#open = { isComplete, reports };
+    this.#drawnMs = nowMs;
+    this.#isAwaited = false;
+    return { shard: this.#shard, session: this.#session, isComplete, chunks: [...reports.values()] };
+  }
+
+  /** Applies the reply to the open draw. */
+  take({ session, chunks }: DrawReply, nowMs: number): void {
+    if (this.#open === undefined) return;
+    const { isComplete, reports } = this.#open;
+    this.#open = undefined;
+    this.#isCutOff = false;
+    for (const [listed, report] of reports) {
+      this.#forget(listed);
+      if (listed instanceof HeldChunk) listed.reported(report);
+    }
+    for (const answer of chunks) {
+      const chunk = this.#byName.get(toText(answer.name));
+      if (chunk?.take(answer, nowMs)) this.#due.add(chunk);
+    }
+    for (const [listed, report] of reports) this.#close(listed, report, nowMs);
+    if (isComplete) this.#unlisted = undefined;
+    if (session !== this.#session) this.#unlisted = new Set([...this.#chunks.values(), ...this.#records]);
+    this.#session = session;
+  }
+
+  /** The open draw has got no reply. Calls that lack units do not wait until one has. */
+  failed(nowMs: number): void {
+    this.#open = undefined;
+    this.#drawnMs = nowMs;
+    this.#isCutOff = true;
+  }
+
+  /** True if the request is under a budget that is drawn from the hub. */
+  governs({ rules }: Pick<CallAtOwner, 'rules'>): boolean {
+    return this.#rules !== undefined && this.#rules.size > 0 && rules.some((id) => this.#rules?.has(id));
+  }
+
+  /**
+   * Call this before such a request is decided. A decision on a short chunk would lower the call's output cap, or deny
+   * it until the period ends. So the call waits for more, unless the whole budget has no more.
+   */
+  beforeRequest(requested: CallAtOwner, nowMs: number): 'decide' | 'wait' | 'unavailable' {
+    const { buckets } = this.#context.tables;
+    const outlooks = this.#costsOf(requested, nowMs).map(({ chunk, units }) => {
+      if (chunk === undefined) return 'refused';
+      if (chunk.called(units, nowMs)) this.#due.add(chunk);
+      return units <= buckets.levelOf(chunk.slot) ? 'fits' : chunk.outlook(units, nowMs);
+    });
+    if (outlooks.includes('refused')) return 'unavailable';
+    if (!outlooks.includes('possible')) return 'decide';
+    this.#isAwaited = true;
+    return this.#isCutOff ? 'unavailable' : 'wait';
+  }
+
+  get #idleMs(): number {
+    return this.#chunks.size + (this.#rules?.size ?? 0) > 0 ? CHECK_MS : QUIET_MS;
+  }
+
+  /** The request's cost in each drawn bucket. An overflow bucket has no chunk, since the hub could not name its keys. */
+  #costsOf(
+    { rules, call, cost }: CallAtOwner,
+    nowMs: number,
+  ): { readonly chunk: HeldChunk | undefined; readonly units: number }[] {
+    const { buckets, keys } = this.#context.tables;
+    return rules.flatMap((id) => {
+      const rule = this.#rules?.get(id);
+      if (rule === undefined) return [];
+      const slot = keys.slotOf(rule, call, nowMs);
+      const units = Math.min(cost[chargeAtOf(rule)] ?? 0, buckets.capacityOf(slot));
+      if (units === 0) return [];
+      return {
+        chunk: this.#hasHub && !keys.isOverflow(slot) ? this.#chunkAt(slot, nowMs) : undefined,
+        units,
+      };
+    });
+  }
+
+  /** Use without a chunk comes from before the budget spanned clusters, or from shares of an earlier period. */
+  #openForDebts(rule: LimitRule, nowMs: number): void {
+    const { buckets, keys } = this.#context.tables;
+    for (const { slot, isOverflow } of keys.entriesOf(rule))
+      if (!isOverflow && !this.#chunks.has(slot) && buckets.levelOf(slot) < 0) this.#chunkAt(slot, nowMs);
+  }
+
+  #chunkAt(slot: Slot, nowMs: number): HeldChunk {
+    let chunk = this.#chunks.get(slot);
+    if (chunk === undefined) {
+      chunk = new HeldChunk(this.#context, this.#durable.nameOf(slot), slot, nowMs);
+      this.#chunks.set(slot, chunk);
+      this.#byName.set(toText(chunk.name), chunk);
+      this.#unlisted?.add(chunk);
+    }
+    chunk.follow(nowMs);
+    return chunk;
+  }
+
+  /** The chunks that calls wait for come first. */
+  #toReports(nowMs: number): ReadonlyMap<Listed, ChunkReport> {
+    const waiting = new Map<Listed, number>();
+    for (const requested of this.#owner.waiting())
+      for (const { chunk, units } of this.#costsOf(requested, nowMs))
+        if (chunk !== undefined) waiting.set(chunk, (waiting.get(chunk) ?? 0) + units);
+    const reports = new Map<Listed, ChunkReport>();
+    for (const queue of [waiting.keys(), this.#unlisted ?? [], this.#due])
+      for (const listed of queue) {
+        if (reports.size === MOST_CHUNKS) return reports;
+        const report = this.#reportOf(listed, waiting.get(listed) ?? 0, nowMs);
+        if (report !== undefined) reports.set(listed, report);
+      }
+    return reports;
+  }
+
+  /** Undefined while the totals are not saved. */
+  #reportOf(listed: Listed, waiting: number, nowMs: number): ChunkReport | undefined {
+    if (!(listed instanceof HeldChunk)) return toReport(listed, this.#context.tables.buckets.wallMs(nowMs));
+    return this.#durable.hasUnsavedChunks(listed.slot) ? undefined : listed.report(waiting, nowMs);
+  }
+
+  #close(listed: Listed, report: ChunkReport, nowMs: number): void {
+    if (!(listed instanceof HeldChunk)) {
+      if (report.periodEndMs === 0) this.#records = this.#records.filter((record) => record !== listed);
+    } else if (listed.close(report, nowMs)) {
+      this.#chunks.delete(listed.slot);
+      this.#byName.delete(toText(listed.name));
+      this.#forget(listed);
+    }
+  }
+
+  #forget(listed: Listed): void {
+    this.#due.delete(listed);
+    this.#unlisted?.delete(listed);
+  }
+}
+
+/** The policies with each budget over all clusters as a drawn one. */
+export function toDrawn(policySet: PolicySet): PolicySet {
+  const draw = (rule: LimitRule): LimitRule => ({ ...rule, shape: { ...rule.shape, isDrawn: true } });
+  const rules = policySet.rules.map((rule) => {
+    if (rule.spansClusters !== true) return rule;
+    const overrides = rule.overrides?.map((override) => ({ ...override, rule: draw(override.rule) }));
+    return { ...draw(rule), ...(overrides && { overrides }) };
+  });
+  return { ...policySet, rules };
+}
+
+function toText({ ruleId, key, payer }: BucketName): string {
+  return JSON.stringify([ruleId, payer, key]);
+}
+
+/** The report of a chunk without a bucket. It can return nothing, so all of it counts as spent. */
+function toReport({ ruleId, kind, key, payer, chunk }: UseRecord, wallMs: number): ChunkReport | undefined {
+  if (chunk === undefined) return undefined;
+  const { holder, leasedTotal, returned, most } = chunk;
+  const periodEndMs = chunk.periodEndMs <= wallMs ? 0 : chunk.periodEndMs;
+  const totals = { holder, periodEndMs, leasedTotal, returned, most };
+  return { name: { ruleId, kind, key, payer }, ...totals, level: 0, debt: 0, wanted: 0, lacking: 0 };
+}

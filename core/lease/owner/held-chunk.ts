@@ -1,0 +1,214 @@
+// A cluster's chunk of one key of a budget: how much it wants, what it takes from an answer, and what it returns.
+// Invariants:
+// - Only free units are returned: none that a call has reserved, or that a sidecar holds.
+// - A chunk is for one period and has its own holder. What the hub has leased to another holder counts as used.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { Chunk } from '../../bucket/chunk.ts';
+import type { DeciderTables } from '../../decide/owner-buckets.ts';
+import type { BucketName } from '../../key/durable-use.ts';
+import type { ChunkAnswer, ChunkReport } from '../protocol/chunk-messages.ts';
+import { SLACK } from '../protocol/share-messages.ts';
+import { FORGET_MS } from '../protocol/shared-limit.ts';
+import { HourlyUse } from './hourly-use.ts';
+import { mostOfBudget } from './share-size.ts';
+
+/** An answer shows for this long what the other clusters have left. */
+const FRESH_MS = 2_000;
+
+/** What the chunks of one shard have in common. */
+export type ChunkContext = {
+  readonly tables: DeciderTables;
+  nextHolder(): string;
+  /** Asks sidecars to return their shares of the bucket. */
+  recall(slot: Slot, nowMs: number): void;
+};
+
+/** Call `follow` before any other method. */
+export class HeldChunk {
+  readonly name: BucketName;
+  readonly slot: Slot;
+  readonly #context: ChunkContext;
+  readonly #use: HourlyUse;
+  /** What was spent of the chunk when `#use` last counted, and when that last changed. */
+  #counted: number;
+  #usedAtMs: number;
+  /** The usual cost of a call. */
+  #typical = 0;
+  #answer: (ChunkAnswer & { readonly atMs: number }) | undefined;
+  /** The level that the hub knows; undefined if it has yet to learn more than that. */
+  #knownLevel: number | undefined;
+
+  /** An earlier owner has sized a saved chunk by an hour of use. */
+  constructor(context: ChunkContext, name: BucketName, slot: Slot, nowMs: number) {
+    this.#context = context;
+    this.name = name;
+    this.slot = slot;
+    this.#counted = this.#spent(nowMs);
+    this.#usedAtMs = nowMs;
+    const level = context.tables.buckets.levelOf(slot) + this.#shares;
+    this.#use = new HourlyUse({ hourly: SLACK * Math.max(0, level), used: this.#counted }, nowMs);
+  }
+
+  /** Opens the chunk of a new period, counts the use, and returns everything once an override has ended. */
+  follow(nowMs: number): void {
+    const { buckets, standings } = this.#context.tables;
+    const periodEndMs = buckets.periodEndMs(this.slot);
+    if (buckets.isDrawn(this.slot) && buckets.chunkAt(this.slot)?.periodEndMs !== periodEndMs) {
+      this.#set({ holder: this.#context.nextHolder(), periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
+      this.#answer = undefined;
+      this.#counted = this.#spent(nowMs);
+      standings.setOutside(this.slot, undefined);
+    }
+    const spent = this.#spent(nowMs);
+    this.#use.add(spent - this.#counted, nowMs);
+    if (spent !== this.#counted) this.#usedAtMs = nowMs;
+    this.#counted = spent;
+    if (this.leftMs(nowMs) <= 0) this.#keepAtMost(0, nowMs);
+  }
+
+  /** The time until an override ends the chunk; Infinity if none does. */
+  leftMs(nowMs: number): number {
+    return (this.#chunk.untilMs ?? Number.POSITIVE_INFINITY) - this.#context.tables.buckets.wallMs(nowMs);
+  }
+
+  /** Notes the cost of a call. True if the chunk should be topped up now. */
+  called(units: number, nowMs: number): boolean {
+    this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
+    this.#usedAtMs = nowMs;
+    this.#knownLevel = undefined;
+    return 2 * (this.#level(nowMs) - units) < (this.#answer?.share ?? 0);
+  }
+
+  /** Whether the hub could bring the chunk to `units`, by a fresh answer. */
+  outlook(units: number, nowMs: number): 'possible' | 'used-up' | 'refused' {
+    const answer = this.#answer;
+    if (answer === undefined || nowMs >= answer.atMs + FRESH_MS) return 'possible';
+    if (answer.refusal !== undefined) return 'refused';
+    const outside = this.#context.tables.standings.outsideOf(this.slot);
+    return Math.max(0, this.#free(nowMs)) + outside < units ? 'used-up' : 'possible';
+  }
+
+  /** Has the hub something to learn, or to take back? */
+  isDue(nowMs: number): boolean {
+    const level = this.#level(nowMs);
+    const isExcess = this.#answer?.refusal === undefined && level > SLACK * this.#wanted(nowMs);
+    return level !== this.#knownLevel || isExcess;
+  }
+
+  /** `waiting`: the cost of the calls that wait for the hub. */
+  report(waiting: number, nowMs: number): ChunkReport {
+    const { holder, leasedTotal, returned, most } = this.#chunk;
+    const debt = Math.max(0, -this.#free(nowMs));
+    const level = this.#level(nowMs) + debt;
+    const lacking = Math.max(0, waiting + this.#shares - level);
+    return {
+      name: this.name,
+      holder,
+      periodEndMs: this.#isOver ? 0 : this.#chunk.periodEndMs,
+      leasedTotal,
+      returned,
+      most: Math.max(most, this.#shares),
+      level,
+      debt,
+      wanted: Math.max(this.#wanted(nowMs), lacking > 0 ? level + lacking : 0),
+      lacking,
+    };
+  }
+
+  /** The hub has taken this report. */
+  reported({ level, debt }: ChunkReport): void {
+    this.#knownLevel = level - debt;
+  }
+
+  /** Applies an answer. True if the hub should get the next report at once, because units come back to it. */
+  take(answer: ChunkAnswer, nowMs: number): boolean {
+    const chunk = this.#chunk;
+    const isOfChunk = answer.holder === chunk.holder && answer.periodEndMs === chunk.periodEndMs;
+    if (isOfChunk || answer.refusal !== undefined) this.#answer = { ...answer, atMs: nowMs };
+    if (!isOfChunk || answer.refusal !== undefined || this.#isOver) return false;
+    const { buckets, standings, freed } = this.#context.tables;
+    if (answer.leasedBefore > chunk.leasedTotal) {
+      const more = Math.max(0, answer.leasedBefore - answer.returned - this.#used(nowMs));
+      buckets.chargeMore(this.slot, more);
+      this.#counted += more;
+    }
+    const merged = {
+      leasedTotal: Math.max(chunk.leasedTotal, answer.leasedTotal),
+      returned: Math.max(chunk.returned, answer.returned),
+      most: Math.max(chunk.most, answer.most),
+      untilMs: answer.untilMs,
+    };
+    const fields = ['leasedTotal', 'returned', 'most', 'untilMs'] as const;
+    if (fields.some((field) => merged[field] !== chunk[field])) this.#set({ ...chunk, ...merged });
+    standings.setOutside(this.slot, answer.elsewhere);
+    freed(this.slot, nowMs);
+    return this.#keepAtMost(this.leftMs(nowMs) > 0 ? answer.share : 0, nowMs);
+  }
+
+  /** Ends the chunk if neither end has anything to remember after this report. Returns whether it did. */
+  close({ periodEndMs, wanted }: ChunkReport, nowMs: number): boolean {
+    const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used(nowMs) + wanted === 0;
+    // The hub sets `most` of the last period aside, until it accepts a report of this one.
+    const isKnown = this.#answer !== undefined && this.#answer.refusal !== 'period';
+    const isClosed = periodEndMs === 0 ? this.#isOver : isEmpty && isKnown;
+    if (isClosed) this.#set(undefined);
+    return isClosed;
+  }
+
+  get #chunk(): Chunk {
+    return this.#context.tables.buckets.chunkAt(this.slot) as Chunk; // `follow` has opened it.
+  }
+
+  /** Only the chunk of a removed rule outlives its period. */
+  get #isOver(): boolean {
+    return this.#chunk.periodEndMs !== this.#context.tables.buckets.periodEndMs(this.slot);
+  }
+
+  /** The units that sidecars hold. They are part of `#used`. */
+  get #shares(): number {
+    return this.#context.tables.standings.elsewhereOf(this.slot);
+  }
+
+  #used(nowMs: number): number {
+    return this.#context.tables.buckets.useOf(this.slot, nowMs).used;
+  }
+
+  #spent(nowMs: number): number {
+    return this.#used(nowMs) - this.#shares;
+  }
+
+  /** Below 0 is debt. A budget that no longer spans clusters makes none. */
+  #free(nowMs: number): number {
+    const { buckets } = this.#context.tables;
+    if (buckets.isDrawn(this.slot)) return buckets.levelOf(this.slot);
+    return this.#isOver ? 0 : Math.max(0, this.#chunk.leasedTotal - this.#chunk.returned - this.#used(nowMs));
+  }
+
+  #level(nowMs: number): number {
+    return this.#free(nowMs) + this.#shares;
+  }
+
+  #wanted(nowMs: number): number {
+    const isInUse = this.#context.tables.buckets.isDrawn(this.slot) && nowMs < this.#usedAtMs + FORGET_MS;
+    return isInUse ? Math.floor(mostOfBudget(this.#use, this.#typical, nowMs)) : 0;
+  }
+
+  /** Returns what exceeds `share` by more than the slack. True if there was such an excess. */
+  #keepAtMost(share: number, nowMs: number): boolean {
+    const level = this.#level(nowMs);
+    if (level <= SLACK * share) return false;
+    const units = Math.max(0, Math.min(this.#free(nowMs), level - share));
+    const { standings } = this.#context.tables;
+    standings.setOutside(this.slot, standings.outsideOf(this.slot) + units);
+    if (units > 0) this.#set({ ...this.#chunk, returned: this.#chunk.returned + units });
+    if (level - units > SLACK * share) this.#context.recall(this.slot, nowMs);
+    return true;
+  }
+
+  #set(chunk: Chunk | undefined): void {
+    this.#context.tables.buckets.setChunk(this.slot, chunk);
+    this.#context.tables.touch(this.slot);
+    this.#knownLevel = undefined;
+  }
+}
