@@ -243,6 +243,25 @@ spec:
                               pattern: ^[^\s()[\]{}|^$\\]+$
                               minLength: 1
                               maxLength: 128
+                          keys:
+                            description: 'Values of "Custom keys" in docs/reference/policy.md, such as `{"claim:team": [sales]}`. A missing value
+                              matches only `unknown`, not `*`. If absent, all calls match.'
+                            type: object
+                            minProperties: 1
+                            maxProperties: 8
+                            x-kubernetes-validations:
+                              - rule: self.all(key, key.matches(r'^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$'))
+                                message: each key must be label:NAME, claim:NAME or tag:NAME (a tag in lower case), such as label:team
+                            additionalProperties:
+                              type: array
+                              minItems: 1
+                              maxItems: 32
+                              x-kubernetes-list-type: set
+                              items:
+                                type: string
+                                pattern: ^[^\s()[\]{}|^$\\]+$
+                                minLength: 1
+                                maxLength: 128
                           when:
                             description: 'CEL expression over `call`, for conditions that globs cannot express: see "Expressions" in
                               docs/reference/policy.md. If it cannot be evaluated for a call, the call is counted.'
@@ -251,22 +270,18 @@ spec:
                             minLength: 1
                             maxLength: 1024
                       per:
-                        description: "Keeps one bucket for each combination of these values. [] is one bucket for all calls. Default: []."
+                        description: 'Keeps one bucket for each combination of these values: tenant, agent, user, session, tool, model,
+                          upstream, pod, and "Custom keys" in docs/reference/policy.md such as `label:team`. [] is one
+                          bucket for all calls. Default: [].'
                         type: array
                         minItems: 0
                         maxItems: 8
                         x-kubernetes-list-type: set
                         items:
                           type: string
-                          enum:
-                            - tenant
-                            - agent
-                            - user
-                            - session
-                            - tool
-                            - model
-                            - upstream
-                            - pod
+                          pattern: ^(tenant|agent|user|session|tool|model|upstream|pod)$|^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$
+                          minLength: 1
+                          maxLength: 69
                       unit:
                         description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call,
                           or a call to Ollama, vLLM or llama.cpp, is allowed until it ends, charged every second while
@@ -397,12 +412,64 @@ spec:
                                 type: integer
                                 minimum: 1
                                 maximum: 99
+                          scope:
+                            description: "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides`
+                              then count, and a cluster without a hub denies the calls. Not with `pace`,
+                              `resetAfterIdle` or action Ask. In mode Shadow and in a standalone process it is an
+                              ordinary budget. Default: `Cluster`."
+                            type: string
+                            enum:
+                              - Cluster
+                              - AllClusters
                       max:
                         description: Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither
                           `rates` nor `budget`.
                         type: integer
                         minimum: 0
                         maximum: 1000000
+                      overrides:
+                        description: Other amounts for some keys. The first unexpired entry that matches applies. Only with `budget`, `max` or a
+                          single rate. See "Overrides" in docs/reference/policy.md.
+                        type: array
+                        minItems: 1
+                        maxItems: 32
+                        items:
+                          type: object
+                          required:
+                            - key
+                            - limit
+                          properties:
+                            key:
+                              description: Parts of `per`, which must all match. A missing value matches only `unknown`, not `*`.
+                              type: object
+                              minProperties: 1
+                              maxProperties: 8
+                              x-kubernetes-validations:
+                                - rule: self.all(key,
+                                    key.matches(r'^(tenant|agent|user|session|tool|model|upstream|pod)$|^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$'))
+                                  message: each key must be one of tenant, agent, user, session, tool, model, upstream, pod, label:NAME, claim:NAME or
+                                    tag:NAME (a tag in lower case), such as label:team
+                              additionalProperties:
+                                type: string
+                                pattern: ^[^\s()[\]{}|^$\\]+$
+                                minLength: 1
+                                maxLength: 128
+                            limit:
+                              description: Replaces `budget.limit`, `max` or the rate's `limit`; `burst` changes in proportion. Each matching key gets
+                                this amount for itself. 0 denies every call.
+                              x-kubernetes-int-or-string: true
+                              pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
+                              minLength: 1
+                              maxLength: 20
+                              minimum: 0
+                              maximum: 9007199254740991
+                            until:
+                              description: "When the entry expires, in RFC 3339, by the clock of each process, also while it is disconnected. Default:
+                                no end."
+                              type: string
+                              pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
+                              minLength: 1
+                              maxLength: 35
                       cacheReads:
                         description: "Whether to count input tokens that the provider read from its prompt cache. Ignore leaves them out, as
                           Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache

@@ -6,6 +6,7 @@
 import { LastGoodPolicies } from '../core/policy/last-good-policies.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { describeProblem } from '../core/policy/problem.ts';
+import { toSidecarDocuments } from '../core/policy/sidecar-documents.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Steps } from '../runtime/slices.ts';
 import { StepQueue } from '../runtime/step-queue.ts';
@@ -116,7 +117,10 @@ export class PolicyFlow {
 
   /** 4. Sidecars: each one receives the documents, parses them, and reports the revision that it enforces. */
   #sendToSidecars(policies: PublishedPolicies): void {
-    this.#receivers.sidecars.setPolicies(policies);
+    this.#receivers.sidecars.setPolicies({
+      ...policies,
+      documents: policies.documents.flatMap(toSidecarDocuments),
+    });
   }
 
   /**

@@ -1,5 +1,6 @@
 // Plans the etcd writes that publish a set of policies.
 
+import { toSidecarDocuments } from '../../core/policy/sidecar-documents.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { MAX_POLICIES_BYTES, sizeOf } from '../../wire/policies-message.ts';
@@ -36,7 +37,9 @@ export function planPublication(
   { authors, ...origin }: PublicationOrigin,
 ): Publication {
   // A sidecar that cannot receive them would lose its connection, and with it all shared limits.
-  const bytes = documents.reduce((sum, { text }) => sum + sizeOf(text), 0);
+  const bytes = documents
+    .flatMap(({ text }) => toSidecarDocuments(text))
+    .reduce((sum, text) => sum + sizeOf(text), 0);
   if (bytes > MAX_POLICIES_BYTES) {
     throw new Problem(
       'TOO_LARGE',

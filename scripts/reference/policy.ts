@@ -27,7 +27,13 @@ const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
   pod: 'the pod, or the run outside a cluster',
 };
 
-const CEL_TYPES = { string: 'text', 'dyn<string>': 'text', int: 'whole number', dyn: 'map' } as const;
+const CEL_TYPES = {
+  string: 'text',
+  'dyn<string>': 'text',
+  int: 'whole number',
+  dyn: 'map',
+  'map<string, string>': 'map',
+} as const;
 
 const FIELDS = rowsOf('', schemaOf('RateLimitPolicy'));
 

@@ -82,6 +82,8 @@ describe('an API server', () => {
       'values go with operators In and NotIn',
     ],
     ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
+    ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
+    ['a custom part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
   ])('checks %s by itself', async (_what, document, words) => {
     const { status, body } = await submit(document);
     expect({ status, message: body.message }).toEqual({
@@ -190,6 +192,15 @@ describe('an API server', () => {
       const { status, body } = await submit(
         withSpec({ limits, restrictedTools: globs, allowedTools: globs }),
       );
+      expect({ status, message: body.message }).toEqual({ status: 201 });
+    });
+
+    it('takes the most overrides, each with the longest key', async () => {
+      const per = Array.from({ length: 8 }, (_, n) => `label:${n}${'x'.repeat(62)}`);
+      const key = Object.fromEntries(per.map((part) => [part, 'a']));
+      const overrides = Array.from({ length: 32 }, (_, limit) => ({ key, limit }));
+      const limits = Array.from({ length: 32 }, (_, n) => writtenLimit({ name: `n${n}`, per, overrides }));
+      const { status, body } = await submit(withSpec({ limits }));
       expect({ status, message: body.message }).toEqual({ status: 201 });
     });
 

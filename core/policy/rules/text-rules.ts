@@ -28,10 +28,20 @@ const SUBJECTS: ReadonlyMap<unknown, string> = new Map([
   ['with', 'model'],
   ['user', 'user'],
   ['session', 'session'],
+  ['claim', 'claim'],
+  ['tag', 'tag'],
+  ['model', 'model'],
+  ['upstream', 'upstream'],
 ]);
 
 /** People and programs put any text there, such as the apostrophe of O’Brien. `undefined`: arguments. */
-const FREE_SUBJECTS: ReadonlySet<string | undefined> = new Set(['user', 'session', undefined]);
+const FREE_SUBJECTS: ReadonlySet<string | undefined> = new Set([
+  'user',
+  'session',
+  'claim',
+  'tag',
+  undefined,
+]);
 
 const MEANWHILE = 'until then it is compared as it is written';
 
@@ -51,7 +61,7 @@ function checkValue(value: unknown, path: Path): Finding[] {
   if (field === 'reason') return [];
   if (field === 'when') return checkExpression(value, path);
   // The key of a label may be any word, such as `models`.
-  const subject = path.at(-2) === 'matchLabels' ? undefined : SUBJECTS.get(field);
+  const subject = path.at(-2) === 'matchLabels' ? undefined : SUBJECTS.get(field?.replace(/:.*/, ''));
   return toFindings([findFlawInName(value, subject ?? 'name')], path);
 }
 

@@ -1,12 +1,12 @@
-// Warns about limits per user or session that do not bound the agent. Users and sessions are client-supplied, so the
-// agent is bounded only if another limit counts the same calls of all of them together.
+// Warns about what a caller gains by choosing its names. Users, sessions and tags are client-supplied, so a limit per
+// one of them bounds the agent only if another limit counts the same calls of all of them together.
 
-import { CALL_KINDS, type CallKind } from '../../call/call.ts';
+import { CALL_KINDS, type CallKind, UNKNOWN } from '../../call/call.ts';
 import { METERED_UNITS, type Unit } from '../../call/unit.ts';
-import type { Limit, Policy } from '../policy.ts';
+import type { Bound, Limit, Match, Policy } from '../policy.ts';
 import { matchesGlob } from '../value/glob.ts';
 
-/** One warning for each limit that an agent can multiply by N by naming N users or sessions. */
+/** One warning for each limit that an agent can multiply by N by naming N users, sessions or tags. */
 export function warnAboutPartitions({ limits }: Policy): string[] {
   return limits.flatMap((limit, position) => {
     const part = limit.per.find(isCallers);
@@ -16,13 +16,29 @@ export function warnAboutPartitions({ limits }: Policy): string[] {
     return [
       `spec.limits[${position}].per counts each ${part} apart, and no limit here bounds the same ${limit.unit} of all ` +
         `of them together: an agent that names N of them can spend N times this limit; add a limit with the same ` +
-        `unit and match whose per has neither user nor session`,
+        `unit and match whose per has no user, session or tag`,
     ];
   });
 }
 
-function isCallers(part: Limit['per'][number]): part is 'user' | 'session' {
-  return part === 'user' || part === 'session';
+/** One warning for each override whose higher amount a caller gets by choosing a name, or by sending no token. */
+export function warnAboutOverrides({ limits }: Policy): string[] {
+  const isChosen = ([part, glob]: [string, unknown]): boolean =>
+    isCallers(part) || part === 'agent' || (part.startsWith('claim:') && glob === UNKNOWN);
+  return limits.flatMap(({ bound, overrides = [] }, position) =>
+    overrides.flatMap((override, at) => {
+      const [part] = Object.entries(override.key).find(isChosen) ?? [];
+      if (part === undefined || amountOf(override.bound) <= amountOf(bound)) return [];
+      return [
+        `spec.limits[${position}].overrides[${at}] gives more by ${part}, which a caller can choose: any caller ` +
+          'can claim this amount; give it by a label or by a claim of the user token, such as claim:sub',
+      ];
+    }),
+  );
+}
+
+function isCallers(part: string): boolean {
+  return part === 'user' || part === 'session' || part.startsWith('tag:');
 }
 
 /** Whether `limit` applies to all calls of this kind that `other` counts, across all users and sessions. */
@@ -35,6 +51,7 @@ function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
     kindsOf(limit).includes(kind) &&
     (limit.match.when === undefined || limit.match.when === other.match.when) &&
     coversAll(limit.match.tools?.map(lower), other.match.tools?.map(lower)) &&
+    coversKeys(limit.match.keys, other.match.keys) &&
     coversAll(limit.match.agents, other.match.agents) &&
     coversAll(limit.match.models, other.match.models) &&
     coversAll(limit.match.upstreams, other.match.upstreams)
@@ -65,6 +82,15 @@ function coversAll(globs: readonly string[] | undefined, others: readonly string
   return others?.every((other) => globs.some((glob) => covers(glob, other))) ?? false;
 }
 
+/** Like `coversAll`, for each part. No wildcard matches a missing value. */
+function coversKeys(keys: Match['keys'] = {}, others: Match['keys'] = {}): boolean {
+  const byPart = new Map(Object.entries(others));
+  return Object.entries(keys).every(
+    ([part, globs]) =>
+      coversAll(globs, byPart.get(part)) && (globs.includes(UNKNOWN) || !byPart.get(part)?.includes(UNKNOWN)),
+  );
+}
+
 /** A `*` in `other` must be matched by a `*` in `glob`; a `?` would be too narrow. */
 function covers(glob: string, other: string): boolean {
   return glob === other || (!glob.includes('?') && matchesGlob(glob, other));
@@ -75,13 +101,12 @@ function lower(text: string): string {
 }
 
 /** Whether the limit is 0, which more keys cannot multiply. */
-function allowsNothing({ bound }: Limit): boolean {
-  switch (bound.kind) {
-    case 'max':
-      return bound.max === 0;
-    case 'budget':
-      return bound.limit === 0;
-    case 'rates':
-      return bound.rates.some(({ limit }) => limit === 0);
-  }
+function allowsNothing(limit: Limit): boolean {
+  return [limit, ...(limit.overrides ?? [])].every(({ bound }) => amountOf(bound) === 0);
+}
+
+/** Of several rates, the smallest. */
+function amountOf(bound: Bound): number {
+  if (bound.kind === 'rates') return Math.min(...bound.rates.map(({ limit }) => limit));
+  return bound.kind === 'max' ? bound.max : bound.limit;
 }

@@ -3,7 +3,7 @@
 import { warnAboutTargets } from '../adapting-limits.ts';
 import type { Policy, Rate } from '../policy.ts';
 import { warnAboutSessionBudgets } from '../rules/idle-rules.ts';
-import { warnAboutPartitions } from './partition-warnings.ts';
+import { warnAboutOverrides, warnAboutPartitions } from './partition-warnings.ts';
 import { TOOLS_PAGE, warnAboutTools } from './tool-warnings.ts';
 
 /** All warnings about a valid policy, one sentence each. */
@@ -12,6 +12,7 @@ export function findWarnings(policy: Policy): string[] {
   return [
     ...warnAboutBursts(policy),
     ...warnAboutPartitions(policy),
+    ...warnAboutOverrides(policy),
     ...warnAboutTargets(policy),
     ...warnAboutSessionBudgets(policy),
     ...aboutTools,

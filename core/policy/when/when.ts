@@ -159,8 +159,9 @@ function customPartsBelow(node: ASTNode): CustomPart[] {
   );
 }
 
-function isKeys({ op, args }: ASTNode): boolean {
-  return op === '.' && args[0].args === 'call' && args[1] === 'keys';
+/** Asks for the type that the library has checked, because an index or a macro can spell `call.keys` in many ways. */
+function isKeys(node: ASTNode): boolean {
+  return 'checkedType' in node && String(node.checkedType) === ATTRIBUTES.keys[0];
 }
 
 /** The texts that the expression compares `call.tool` with. */
@@ -280,9 +281,9 @@ function parse(source: string): ParseResult {
     Object.defineProperty(node, 'input', { value: '' });
     denyLeftOut(node);
   }
-  customPartsBelow(expression.ast);
   const { type, error } = expression.check();
   if (error !== undefined) throw error;
+  customPartsBelow(expression.ast);
   if (type !== 'bool') throw new ParseError(`it is of type ${type}: compare it with something`);
   if (nodes.every(({ op, args }) => op !== 'id' || args !== 'call')) {
     throw new ParseError('it is the same for every call: read an attribute, such as call.user');

@@ -18,6 +18,8 @@ import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
+  /** True if its sidecar has reported a policy that it cannot read. */
+  readonly isOutdated?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
   /** Set if its sidecar may select policies by other labels than the pod has. */
@@ -130,7 +132,7 @@ function toPublished({ parsed }: PolicyResource, revision: number | undefined): 
     : { status: 'False', reason: 'NotAccepted', message: 'it is not valid' };
 }
 
-type Selected = PodSelection<RunningPod> & { readonly late: readonly AgentPod[] };
+type Selected = PodSelection<RunningPod> & { readonly late: readonly RunningPod[] };
 
 function toEnforced(
   resource: PolicyResource,
@@ -142,11 +144,8 @@ function toEnforced(
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
   if (revision === undefined)
     return { status: 'Unknown', reason: 'NotPublished', message: 'it is not published yet' };
-  const misselected = findMisselected(parsed.policy, view);
-  if (misselected.length > 0) {
-    const message = `labels have changed, and these sidecars are too old to follow: ${namesOf(misselected)}. ${UPGRADE}`;
-    return { status: 'False', reason: 'SidecarsOutdated', message };
-  }
+  const outdated = toOutdatedVerdict(parsed.policy, late, view);
+  if (outdated !== undefined) return outdated;
   const withoutSidecar = toSidecarVerdict({ pods, ...rest }, view);
   if (withoutSidecar !== undefined) return withoutSidecar;
   if (pods.length === 0)
@@ -175,7 +174,26 @@ function toEnforced(
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
 
-const UPGRADE = 'Run kubectl flyball upgrade -n NAMESPACE';
+/** The condition `Enforced` if sidecars need an upgrade to obey the policy; undefined if none does. */
+function toOutdatedVerdict(
+  policy: Policy,
+  late: readonly RunningPod[],
+  view: ClusterView,
+): Verdict | undefined {
+  const cause = [
+    {
+      pods: findMisselected(policy, view),
+      what: 'labels have changed, and these sidecars are too old to follow',
+    },
+    {
+      pods: late.filter(({ isOutdated }) => isOutdated),
+      what: 'these sidecars are too old to read every policy',
+    },
+  ].find(({ pods }) => pods.length > 0);
+  if (cause === undefined) return undefined;
+  const message = `${cause.what}: ${namesOf(cause.pods)}. Run kubectl flyball upgrade -n NAMESPACE`;
+  return { status: 'False', reason: 'SidecarsOutdated', message };
+}
 
 /** The pods that must obey the policy. */
 function countPods({ pods, optedOut }: PodSelection<AgentPod>): number {

@@ -120,12 +120,14 @@ export class ClusterViewer {
     // A sidecar with a problem has received its revision, but does not enforce all of it.
     for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
+    const outdated = new Set(sidecars.filter(({ problem }) => problem).map(({ podUid }) => podUid));
     const pods = [...watch.pods]
       .filter(([, { isRunning }]) => isRunning)
       .map(
         ([name, pod]): RunningPod => ({
           ...pod,
           enforced: enforced.get(name) ?? 0,
+          isOutdated: outdated.has(pod.uid),
           past: traffic.get(pod.uid)?.past,
           labelLag: lags.get(pod.uid),
         }),

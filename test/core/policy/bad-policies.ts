@@ -258,6 +258,43 @@ const FAMILY_ROWS: readonly BadPolicy[] = [
   ['a sum is more than 0', sum({ rates: [{ limit: '0.00', window: '1m' }] }), 'spec.limits[0].rates[0].limit', '"0.00"', 'deny the tool by restrictedTools'],
 ];
 
+const overridden = (override: object, fields: object = {}) =>
+  withLimit({
+    per: ['label:team'],
+    overrides: [{ key: { 'label:team': 'a' }, limit: 9, ...override }],
+    ...fields,
+  });
+const strictly = (limit: number) => ({ rates: [{ limit, window: '1m', strict: true }] });
+const everywhere = (budget: object, fields: object = {}) =>
+  withLimit({
+    rates: undefined,
+    budget: { limit: 5, period: 'Day', scope: 'AllClusters', ...budget },
+    ...fields,
+  });
+const OVERRIDE = 'spec.limits[0].overrides[0]';
+
+// biome-ignore format: one row per line
+const KEY_ROWS: readonly BadPolicy[] = [
+  ['a custom part says where it comes from', withLimit({ per: ['department'] }), 'spec.limits[0].per[0]', '"department"', 'label:NAME, claim:NAME or tag:NAME'],
+  ['a tag is in lower case', withLimit({ per: ['tag:Project'] }), 'spec.limits[0].per[0]', '"tag:Project"', 'a tag in lower case'],
+  ['match.keys takes no fixed part', withLimit({ match: { keys: { user: ['ann'] } } }), 'spec.limits[0].match.keys.user', '["ann"]', 'has a bad key: write label:NAME'],
+  ['match.keys is not empty', withLimit({ match: { keys: {} } }), 'spec.limits[0].match.keys', '{}', 'a map of 1 to 8 custom parts'],
+  ['a policy names few custom parts', withLimit({ per: [...'abcdefgh'].map((name) => `label:${name}`), match: { when: 'call.keys["tag:a"] == "b"' } }), 'spec', '{', 'names 9 labels, claims and tags'],
+  ['an override names a key', overridden({ key: {} }), `${OVERRIDE}.key`, '{}', 'a map of 1 to 8 key parts'],
+  ['an override names parts of per', overridden({ key: { user: 'ann' } }), `${OVERRIDE}.key.user`, '"ann"', 'add it to per'],
+  ['an override has the unit of its limit', overridden({ limit: '2.50' }), `${OVERRIDE}.limit`, '"2.50"', 'a whole number'],
+  ['an override ends on a day that exists', overridden({ until: '2027-02-30T00:00:00Z' }), `${OVERRIDE}.until`, '"2027-02-30T00:00:00Z"', 'a time with its zone'],
+  ['overrides replace one amount', overridden({}, { rates: [{ limit: 5, window: '1m' }, { limit: 9, window: '1h' }] }), 'spec.limits[0].overrides', '[{', 'write a limit for each window'],
+  ['an override of slots is bounded', overridden({ limit: '2M' }, { unit: 'Concurrency', rates: undefined, max: 1 }), `${OVERRIDE}.limit`, '"2M"', 'at most 1000000'],
+  ['an override of sessions is bounded', overridden({ limit: 10_001 }, { unit: 'Sessions' }), `${OVERRIDE}.limit`, '10001', 'at most 10000'],
+  ['an override of a log stays a log', overridden({ limit: 101 }, strictly(100)), `${OVERRIDE}.limit`, '101', 'must be at most 100 like'],
+  ['an override of a strict bucket stays a bucket', overridden({ limit: 100 }, strictly(101)), `${OVERRIDE}.limit`, '100', 'must be above 100 like'],
+  ['a strict override must refill', overridden({ limit: 1 }, { unit: 'TotalTokens', ...strictly(50) }), `${OVERRIDE}.limit`, '1', 'too small to be strict'],
+  ['clusters share no pace', everywhere({ pace: { headStartPercent: 5 } }), 'spec.limits[0].budget.pace', '{', 'does not go with scope AllClusters'],
+  ['clusters forget no key', everywhere({ period: 'Total', resetAfterIdle: '1h' }), 'spec.limits[0].budget.resetAfterIdle', '"1h"', 'does not go with scope AllClusters'],
+  ['clusters ask no person', everywhere({}, { onLimit: { action: 'Ask' } }), 'spec.limits[0].onLimit.action', '"Ask"', 'flyball budget add at the hub'],
+];
+
 /** All rows. */
 export const BAD_POLICIES: readonly BadPolicy[] = [
   ...DOCUMENT_ROWS,
@@ -267,4 +304,5 @@ export const BAD_POLICIES: readonly BadPolicy[] = [
   ...RATE_ROWS,
   ...SESSION_ROWS,
   ...FAMILY_ROWS,
+  ...KEY_ROWS,
 ];

@@ -36,6 +36,7 @@ const KEYWORDS: Readonly<Record<string, Keyword>> = {
   maxItems: (most: number, value) => onList((items) => items.length <= most)(value),
   uniqueItems: (_: boolean, value) => onList((items) => new Set(items).size === items.length)(value),
   items: (schema: Schema, value) => onList((items) => items.every((item) => fitsSchema(schema, item)))(value),
+  minProperties: (least: number, value) => onMap((map) => Object.keys(map).length >= least)(value),
   maxProperties: (most: number, value) => onMap((map) => Object.keys(map).length <= most)(value),
   propertyNames: (schema: Schema, value) =>
     onMap((map) => Object.keys(map).every((key) => fitsSchema(schema, key)))(value),
@@ -61,6 +62,7 @@ const KEYWORDS: Readonly<Record<string, Keyword>> = {
 const NOTES = new Set([
   '$schema',
   'title',
+  'examples',
   'description',
   'default',
   'x-default',

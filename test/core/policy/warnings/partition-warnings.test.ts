@@ -156,7 +156,7 @@ describe('limits that count what callers name', () => {
     expect(warningsOf([limit(['user', 'session']), limit(['session'], { unit: 'USD' })])).toEqual([
       'spec.limits[0].per counts each user apart, and no limit here bounds the same Requests of all of them together: ' +
         'an agent that names N of them can spend N times this limit; add a limit with the same unit and match whose ' +
-        'per has neither user nor session',
+        'per has no user, session or tag',
       expect.stringContaining(
         'spec.limits[1].per counts each session apart, and no limit here bounds the same USD',
       ),

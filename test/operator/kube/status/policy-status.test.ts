@@ -85,6 +85,15 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
+    'one sidecar cannot read it, and an upgraded one once could not',
+    allow(1),
+    viewOf(pod('a', { isOutdated: true }), pod('b', { enforced: 0, isOutdated: true })),
+    {
+      conditions: ['True Valid', 'True Published', 'False SidecarsOutdated', 'False SidecarsOutdated'],
+      message: /too old to read every policy: agents\/b\. Run kubectl flyball upgrade/,
+    },
+  ],
+  [
     'one sidecar was never heard of',
     allow(1),
     viewOf(pod('a'), pod('b', { enforced: 0 })),

@@ -1,0 +1,53 @@
+// The documents that a replica sends to sidecars of any version.
+//
+// A sidecar enforces nothing of a policy that it cannot read, and every version takes the first good document of a
+// policy. So a field that only owners need is removed. A policy that older sidecars still cannot read is followed by a
+// stand-in, which they can: it selects the same agents, and denies their calls.
+
+import { parseJsonText } from '../common/json-text.ts';
+import { listOf, mapOf } from '../common/plain-value.ts';
+import { customPartsOf } from './rules/key-rules.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Per session, so that it needs no owner, and also applies to calls that are made for a selected agent. */
+const DENY_ALL = {
+  name: 'upgrade-the-sidecar',
+  per: ['session'],
+  unit: 'Requests',
+  rates: [{ limit: 0, window: '1s' }],
+};
+
+/** Saves most documents a parse. */
+const MAY_BE_NEW = /"scope"|"overrides"|(label|claim|tag):|keys/;
+
+/** What is sent for one published document. A policy without these fields is sent as it is. */
+export function toSidecarDocuments(text: string): string[] {
+  if (!MAY_BE_NEW.test(text)) return [text];
+  const document = mapOf(parseJsonText(text));
+  const spec = mapOf(document.spec);
+  const limits = listOf(spec.limits).map(mapOf);
+  const hasScope = limits.some(({ budget }) => mapOf(budget).scope !== undefined);
+  const own = hasScope
+    ? JSON.stringify({ ...document, spec: { ...spec, limits: limits.map(withoutScope) } })
+    : text;
+  const isNew = limits.some(({ overrides }) => overrides !== undefined) || customPartsOf(spec).length > 0;
+  const enforces = limits.some(({ mode = spec.mode }) => mode !== 'Shadow');
+  return isNew && enforces ? [own, toStandIn(document)] : [own];
+}
+
+function withoutScope(limit: Fields): Fields {
+  return limit.budget === undefined
+    ? limit
+    : { ...limit, budget: { ...mapOf(limit.budget), scope: undefined } };
+}
+
+function toStandIn({ apiVersion, kind, metadata, spec }: Fields): string {
+  const { selector, namespaceSelector } = mapOf(spec);
+  return JSON.stringify({
+    apiVersion,
+    kind,
+    metadata,
+    spec: { selector, namespaceSelector, limits: [DENY_ALL] },
+  });
+}

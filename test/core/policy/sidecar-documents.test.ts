@@ -1,0 +1,54 @@
+// `make upgrade-test` sends these documents to sidecars of the released version.
+
+import { expect, it } from 'vitest';
+import { LastGoodPolicies } from '../../../core/policy/last-good-policies.ts';
+import { toSidecarDocuments } from '../../../core/policy/sidecar-documents.ts';
+import { atOnce } from '../../../runtime/slices.ts';
+import { withLimit, withSpec, writtenLimit } from './policies.ts';
+
+const send = (document: object) => toSidecarDocuments(JSON.stringify(document));
+
+function read(documents: readonly string[]) {
+  const load = atOnce(new LastGoodPolicies().read(1, documents));
+  if (load.kind === 'broken') throw new Error('no document can be read');
+  return load;
+}
+
+it.each([
+  ['no new field', withSpec({})],
+  ['their names in other places', withSpec({ restrictedTools: ['scope', 'overrides', 'tag:keys'] })],
+  ['new fields, but only in mode Shadow', withLimit({ per: ['label:team'], mode: 'Shadow' })],
+])('a policy with %s is sent as it is', (_, document) => {
+  expect(send(document)).toEqual([JSON.stringify(document)]);
+});
+
+it.each(['Cluster', 'AllClusters'])('scope %s is not sent', (scope) => {
+  const budget = { limit: 5, period: 'Day' };
+  expect(send(withLimit({ rates: undefined, budget: { ...budget, scope } }))).toEqual(
+    send(withLimit({ rates: undefined, budget })),
+  );
+});
+
+it.each([
+  { per: ['label:team'] },
+  { per: ['user'], overrides: [{ key: { user: 'ann' }, limit: 1 }] },
+  { match: { keys: { 'claim:team': ['a'] } } },
+  { match: { when: 'call.keys["\\x74ag:a"] == ""' } },
+])('with %j, only a sidecar that cannot read the policy denies the calls of its agents', (fields) => {
+  const selectors = { selector: { matchLabels: { a: 'b' } }, namespaceSelector: { matchLabels: { c: 'd' } } };
+  const [own = '', ...rest] = send({
+    ...withSpec({ ...selectors, mode: 'Shadow', limits: [writtenLimit({ ...fields, mode: 'Enforce' })] }),
+    kind: 'ClusterRateLimitPolicy',
+    metadata: { name: 'company' },
+  });
+  const current = read([own, ...rest]);
+  expect(current).toEqual(read([own]));
+  const { name, selector, namespaceSelector } = current.policies[0] ?? {};
+  const limits = [
+    { name: 'upgrade-the-sidecar', mode: 'Enforce', match: {}, bound: { rates: [{ limit: 0 }] } },
+  ];
+  expect(read([own.replace('"unit"', '"later"'), ...rest])).toMatchObject({
+    policies: [{ name, selector, namespaceSelector, limits }],
+    unread: expect.any(Array),
+  });
+});
