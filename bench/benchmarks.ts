@@ -12,6 +12,7 @@ export const SIDECAR = [
   'decision',
   'holds',
   'when',
+  'keys',
   'mcp',
   'tracing',
   'grpc',

@@ -40,6 +40,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   bytes_surviving_a_decision: { kind: 'at most', value: 0.1 },
   ten_expressions_vs_decision: { kind: 'at most', value: 40 },
   dearest_expressions_vs_500_us: { kind: 'at most', value: 1 },
+  custom_keys_cpu_vs_without: { kind: 'at most', value: 1.05 },
   mcp_cpu_per_call_vs_undici: { kind: 'at most', value: 1.25 },
   mcp_p50_c1_vs_undici: { kind: 'at most', value: 1.25 },
   grpc_check_per_second_vs_echo: { kind: 'at least', value: 0.85 },
