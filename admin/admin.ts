@@ -257,6 +257,8 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     isMap(row) &&
     AMOUNTS.every((name) => typeof row[name] === 'number') &&
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
+  if (isMap(body) && body.outcome === 'invalid')
+    throw new Problem('INVALID', `${from?.origin ?? 'it'} keeps no usage by label, claim or tag: upgrade it`);
   // Earlier versions do not send `guessedMicros`.
   const rows = Array.isArray(body) ? body.map((row) => ({ guessedMicros: 0, ...row })) : undefined;
   return rows?.every(isRow)

@@ -63,7 +63,14 @@ class Fleet {
     const [seq, hourMs] = [++this.#seq, this.wallMs - (this.wallMs % HOUR_MS)];
     const perEntry = Math.min(300, Math.ceil(this.#agents.length / entries));
     for (const [at, sidecar] of this.#agents.entries()) {
-      const names = { ...sidecar, hourMs, session: this.#sessions[at] ?? '' };
+      const names = {
+        ...sidecar,
+        hourMs,
+        session: this.#sessions[at] ?? '',
+        labels: '',
+        claims: '',
+        tags: '',
+      };
       const sums = CALLED.map(
         (called): HourSum => ({ ...names, ...called, ...this.#draw(calls, called.model) }),
       );

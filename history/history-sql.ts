@@ -1,30 +1,47 @@
-// The tables of the usage history, in format 2 of docs/reference/compatibility.md, and the statements on them.
+// The tables of the usage history, in format 3 of docs/reference/compatibility.md, and the statements on them.
 
 import { DAY_MS } from '../core/history/coarse-sums.ts';
-import { AMOUNTS, DIMENSIONS, type Dimension, type HourSum, OTHERS } from '../core/history/hour-sum.ts';
+import {
+  AMOUNTS,
+  CUSTOM_COLUMNS,
+  DIMENSIONS,
+  type Dimension,
+  type HourSum,
+  OTHERS,
+} from '../core/history/hour-sum.ts';
 import type { HistoryQuery, Span } from '../core/history/usage-history.ts';
-import type { SqlFile, SqlStep } from './sql-thread.ts';
+import type { EarlierFormat, SqlFile, SqlStep } from './sql-thread.ts';
 
 const KEY = ['hourMs', ...DIMENSIONS] as const;
 const COLUMNS = [...KEY, ...AMOUNTS] as const;
+
+const SUM_TABLE = `
+  CREATE TABLE hour_sum (
+    hourMs INTEGER NOT NULL,
+    ${DIMENSIONS.map((name) => `${name} TEXT NOT NULL`)},
+    ${AMOUNTS.map((name) => `${name} REAL NOT NULL`)},
+    PRIMARY KEY (${KEY})
+  ) STRICT, WITHOUT ROWID;`;
+
+/** Reads a format that lacks these columns. The primary key differs, so the migration copies the table. */
+function lacking(missing: readonly string[]): EarlierFormat {
+  const empty = (name: string): string => `${name === 'guessedMicros' ? '0.0' : "''"} AS ${name}`;
+  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? empty(name) : name))}`;
+  return {
+    migration: `ALTER TABLE hour_sum RENAME TO earlier; ${SUM_TABLE}
+      INSERT INTO hour_sum ${select} FROM earlier; DROP TABLE earlier;`,
+    views: `CREATE TEMP VIEW hour_sum AS ${select} FROM main.hour_sum;`,
+  };
+}
 
 /** `hour.grain`: how many of `GRAINS` were applied to it. */
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh"
   applicationId: 0x46_6c_79_68,
-  version: 2,
-  schema: `
-    CREATE TABLE hour_sum (
-      hourMs INTEGER NOT NULL,
-      ${DIMENSIONS.map((name) => `${name} TEXT NOT NULL`)},
-      ${AMOUNTS.map((name) => `${name} REAL NOT NULL`)},
-      PRIMARY KEY (${KEY})
-    ) STRICT, WITHOUT ROWID;
+  version: 3,
+  schema: `${SUM_TABLE}
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
-  previous: {
-    migration: 'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0;',
-    views: 'CREATE TEMP VIEW hour_sum AS SELECT *, 0.0 AS guessedMicros FROM main.hour_sum;',
-  },
+  earlier: { 1: lacking([...CUSTOM_COLUMNS, 'guessedMicros']), 2: lacking(CUSTOM_COLUMNS) },
 };
 
 /**
@@ -37,8 +54,9 @@ export const GRAINS: readonly {
 }[] = [
   { afterDays: 62, joins: ['session'] },
   { afterDays: 100, joins: ['hourMs'] },
-  { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool', 'tags'] },
   { afterDays: Number.POSITIVE_INFINITY, joins: ['agent'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['claims'] },
 ];
 
 const ADD_UP = `ON CONFLICT DO UPDATE SET ${AMOUNTS.map((name) => `${name} = ${name} + excluded.${name}`)}`;
@@ -109,7 +127,7 @@ export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
   const noonMs = dayMs + DAY_MS / 2;
   const key = KEY.map((name) => {
     if (!joined.includes(name)) return name;
-    return name === 'hourMs' ? String(noonMs) : `'${OTHERS}'`;
+    return name === 'hourMs' ? String(noonMs) : `iif(${name} = '', '', '${OTHERS}')`;
   });
   const values = [[dayMs, dayMs + DAY_MS]];
   const select = { sql: `SELECT ${[...key, ...AMOUNTS]} FROM hour_sum WHERE ${IN_SPAN}`, values };

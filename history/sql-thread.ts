@@ -8,6 +8,12 @@ export type SqlStep = { readonly sql: string; readonly values?: readonly (readon
 
 export type SqlRow = Readonly<Record<string, unknown>>;
 
+/**
+ * The first write runs `migration`. A read sees the file through the temporary `views` and leaves it as it is: the
+ * reader may lack write access, and an earlier release may still write to it.
+ */
+export type EarlierFormat = { readonly migration: string; readonly views: string };
+
 /** `schema` is run in a file that has no tables. */
 export type SqlFile = {
   /** `:memory:` for a database without a file. */
@@ -15,11 +21,8 @@ export type SqlFile = {
   readonly applicationId: number;
   readonly version: number;
   readonly schema: string;
-  /**
-   * For a file of the version before. The first write runs `migration`. A read sees the file through the temporary
-   * `views` and leaves it as it is: the reader may lack write access, and an earlier release may still write to it.
-   */
-  readonly previous: { readonly migration: string; readonly views: string };
+  /** By their versions. */
+  readonly earlier: Readonly<Record<number, EarlierFormat>>;
   /**
    * How long a transaction waits for a lock. After a timeout, none waits until a write succeeds: they would pile up.
    */
@@ -120,7 +123,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
   });
 }
 
-function open({ path, applicationId, version, schema, waitMs }: SqlFile): DatabaseSync | SqlFailure {
+function open({ path, applicationId, version, schema, earlier, waitMs }: SqlFile): DatabaseSync | SqlFailure {
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
   const database = new DatabaseSync(path, { timeout: waitMs });
   const read = (sql: string): unknown => Object.values(database.prepare(sql).get() ?? {})[0];
@@ -137,7 +140,7 @@ function open({ path, applicationId, version, schema, waitMs }: SqlFile): Databa
     }
     if (read('PRAGMA application_id') !== applicationId) return { kind: 'foreign' };
     const found = Number(read('PRAGMA user_version'));
-    isOurs = found === version || found === version - 1;
+    isOurs = found === version || found in earlier;
     return isOurs ? database : { kind: 'version', version: found };
   } finally {
     if (!isOurs) database.close();
@@ -147,13 +150,14 @@ function open({ path, applicationId, version, schema, waitMs }: SqlFile): Databa
 function transact(
   database: DatabaseSync,
   { isWrite, steps }: Transaction,
-  { version, previous }: SqlFile,
+  { version, earlier }: SqlFile,
 ): SqlRow[] {
   database.exec(isWrite ? 'BEGIN IMMEDIATE' : 'BEGIN');
   try {
     // Read in each transaction, because another process may migrate the file at any time.
-    if (database.prepare('PRAGMA user_version').get()?.user_version === version - 1)
-      database.exec(isWrite ? `${previous.migration} PRAGMA user_version = ${version}` : previous.views);
+    const format = earlier[Number(database.prepare('PRAGMA user_version').get()?.user_version)];
+    if (format !== undefined)
+      database.exec(isWrite ? `${format.migration} PRAGMA user_version = ${version}` : format.views);
     let rows: SqlRow[] = [];
     for (const { sql, values = [[]] } of steps) {
       const statement = database.prepare(sql);

@@ -113,13 +113,14 @@ class SqliteHistory implements OpenHistory {
 
 /**
  * The order in which days lose detail if space is short. "Today" in any time zone lies within the last two days. So
- * these days lose only sessions until all other days are fully merged.
+ * these days lose only sessions until all other days have lost their agents. Claims go last on every day, so that no
+ * flood of names that callers invent erases them.
  */
 function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
   const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
-  const isLast = ({ day, grain }: (typeof steps)[number]): boolean =>
-    grain > 1 && nowMs - day.dayMs < 2 * DAY_MS;
-  return [...steps.filter((step) => !isLast(step)), ...steps.filter(isLast)];
+  const rankOf = ({ day, grain }: (typeof steps)[number]): number =>
+    grain === GRAINS.length ? 2 : Number(grain > 1 && nowMs - day.dayMs < 2 * DAY_MS);
+  return steps.sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 /**

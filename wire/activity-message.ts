@@ -3,7 +3,7 @@
 
 import * as z from 'zod/mini';
 import { type CustomPart, KEY_PARTS, MAX_ID_LENGTH } from '../core/call/call.ts';
-import { isCustomPart } from '../core/call/custom-parts.ts';
+import { isCustomPart, parseCustomValues } from '../core/call/custom-parts.ts';
 import { UNITS } from '../core/call/unit.ts';
 import { PERIODS } from '../core/common/calendar.ts';
 import { REASONS } from '../core/denial/denial.ts';
@@ -77,6 +77,7 @@ const DECISION = z.object({
   outcome: z.enum(['deny', 'hold']),
   user: NAME,
   session: NAME,
+  keys: z.optional(z.pipe(z.unknown(), z.transform(parseCustomValues))),
   subject: NAME,
   reason: z.optional(z.enum(REASONS)),
   waitMs: TIME,

@@ -2,7 +2,15 @@
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../core/call/call.ts';
 import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
-import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
+import { parseColumn, toColumns } from '../core/history/custom-columns.ts';
+import {
+  CUSTOM_COLUMNS,
+  type CustomColumn,
+  HOUR_MS,
+  type HourSum,
+  NO_AMOUNTS,
+  OTHERS,
+} from '../core/history/hour-sum.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Steps } from '../runtime/slices.ts';
@@ -17,7 +25,7 @@ const STEP_ROWS = 500;
 /** A sidecar's sums keep their hours if it is disconnected for at most this long. */
 export const MAX_AGE_MS = 7 * DAY_MS;
 
-/** A row on the wire is its hour, then NAMED, then COUNTED. The namespace is not sent. */
+/** A row on the wire is its hour, then NAMED, then COUNTED, then CUSTOM_COLUMNS if it has any. The namespace is not sent. */
 const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 const COUNTED = [
   'calls',
@@ -66,7 +74,13 @@ export function* toUsageMessageInSteps(
 
 function toRow(sum: HourSum): (string | number)[] {
   const amounts = COUNTED.map((name) => Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER));
-  return [sum.hourMs / HOUR_MS, ...NAMED.map((name) => sum[name]), ...amounts];
+  const custom = CUSTOM_COLUMNS.map((name) => sum[name]);
+  return [
+    sum.hourMs / HOUR_MS,
+    ...NAMED.map((name) => sum[name]),
+    ...amounts,
+    ...(custom.some(Boolean) ? custom : []),
+  ];
 }
 
 /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
@@ -90,7 +104,24 @@ function readRow(row: unknown): HourSum {
     const place = 1 + NAMED.length + at;
     if (name !== 'guessedMicros' || place < values.length) sum[name] = whole(place, name);
   }
+  for (const [at, name] of CUSTOM_COLUMNS.entries())
+    sum[name] = readColumn(name, values[1 + NAMED.length + COUNTED.length + at]);
   return sum;
 }
 
-const NO_NAMES = { namespace: UNKNOWN, agent: '', user: '', session: '', tool: '', model: '', upstream: '' };
+/** Invalid values are dropped, so that the amounts still count. */
+function readColumn(name: CustomColumn, text: unknown): string {
+  if (typeof text !== 'string') return '';
+  return text === OTHERS ? OTHERS : toColumns(parseColumn(text))[name];
+}
+
+const NO_NAMES = {
+  namespace: UNKNOWN,
+  agent: '',
+  user: '',
+  session: '',
+  tool: '',
+  model: '',
+  upstream: '',
+  ...toColumns(undefined),
+};

@@ -6,12 +6,13 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { type BudgetSearch, type FoundBudgets, isNamed } from '../../core/budgets/budget-search.ts';
 import { isWriteOff } from '../../core/budgets/write-off.ts';
 import { KEY_PARTS } from '../../core/call/call.ts';
+import { isCustomPart } from '../../core/call/custom-parts.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
 import { parseAmount } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { boolean, type SettingParser, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
@@ -32,6 +33,18 @@ const keyFlag = (part: string) => ({
   doc: `The ${part}, where the budget is per ${part}.`,
 });
 
+/** Not split at commas: a value may have any printable character. */
+const CUSTOM_VALUES: SettingParser<readonly (readonly string[])[]> = {
+  ...string('PART=VALUE'),
+  separator: '\n',
+  parse: (text) => {
+    const value = text.split('\n').map((pair) => pair.split(/=(.*)/s, 2));
+    return value.every(([part = '', given]) => isCustomPart(part) && given)
+      ? { kind: 'valid', value }
+      : { kind: 'invalid', problem: 'names no custom part: write for example label:team=research' };
+  },
+};
+
 export const BUDGET_FLAGS = {
   agent: keyFlag('agent'),
   user: keyFlag('user'),
@@ -41,6 +54,11 @@ export const BUDGET_FLAGS = {
   upstream: keyFlag('upstream'),
   pod: keyFlag('pod'),
   tenant: keyFlag('tenant'),
+  key: {
+    flag: '--key',
+    parser: CUSTOM_VALUES,
+    doc: 'The value of a label:NAME, claim:NAME or tag:NAME. Repeatable.',
+  },
   id: {
     flag: '--id',
     parser: string('ID'),
@@ -66,7 +84,7 @@ export function toUsage(place: string): string[] {
 export const BUDGET_DESCRIPTION =
   'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
   'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
-  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/guides/limits-and-budgets.md#one-time-top-up.';
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session, --key and so on, as many as are needed to name one key. More: docs/guides/limits-and-budgets.md#one-time-top-up.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
 export type BudgetArguments = {
@@ -117,7 +135,7 @@ export async function runBudgetCommand(
   if (wish.verb === 'history') return listHistory(actor, flags);
   const { by, admin, terminal, toCommand } = actor;
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
-  const search = { limit: wish.limit, key: Object.fromEntries(given) };
+  const search = { limit: wish.limit, key: Object.fromEntries([...given, ...(flags.key ?? [])]) };
   const bucket = chooseBucket(await admin.findBudgets(search), search);
   const { id = createActionId(), reason = '' } = flags;
   const action = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };

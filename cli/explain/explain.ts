@@ -162,7 +162,7 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
     `${describeCall(decision)}: ${verb}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
-  lines.push(...describeLasting(decision));
+  lines.push(...describeKeys(decision), ...describeLasting(decision));
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
   lines.push(...describePriorities(decision));
   if (decision.askedMs > 0)
@@ -187,6 +187,11 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
   lines.push(...describeTrouble(decision), describeEnd(entry), ...describeGuess(entry));
   return `${lines.join('\n')}\n`;
+}
+
+function describeKeys({ keys }: DecisionLine): string[] {
+  const pairs = Object.entries(keys ?? {}).map(([part, value]) => `${part} ${value}`);
+  return pairs.length === 0 ? [] : [`with ${pairs.join(', ')}`];
 }
 
 function describeLasting({ modelChange, reason }: DecisionLine): string[] {

@@ -4,7 +4,7 @@
 import { toPrintable } from '../../runtime/printable.ts';
 
 /** Longer than all names of one row together. */
-const MAX_CELL = 4_096;
+const MAX_CELL = 8_192;
 
 /** Each row ends with CRLF. */
 export function toCsv(rows: readonly (readonly string[])[]): string {

@@ -3,7 +3,8 @@
 import { UNKNOWN } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import { NO_AMOUNTS, type UsageAmounts } from '../../core/history/hour-sum.ts';
+import { parseColumn } from '../../core/history/custom-columns.ts';
+import { CUSTOM_COLUMNS, NO_AMOUNTS, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
 import { toCsv } from './csv.ts';
@@ -17,6 +18,7 @@ export const FOCUS_GROUPS: readonly ReportGroup[] = [
   'upstream',
   'model',
   'tool',
+  ...CUSTOM_COLUMNS,
 ];
 
 /** `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
@@ -41,7 +43,16 @@ function toBounds(label: string, now: Now): readonly string[] {
 }
 
 function toCharge(
-  [day = '', namespace = '', agent = '', user = '', upstream = '', model = '', tool = '']: readonly string[],
+  [
+    day = '',
+    namespace = '',
+    agent = '',
+    user = '',
+    upstream = '',
+    model = '',
+    tool = '',
+    ...custom
+  ]: readonly string[],
   { calls, inputTokens, outputTokens, spendMicros, guessedMicros }: UsageAmounts,
   boundsOf: (label: string) => readonly string[],
 ): Record<string, string> {
@@ -80,7 +91,7 @@ function toCharge(
     ConsumedUnit: unit,
     PricingQuantity: quantity,
     PricingUnit: unit,
-    Tags: JSON.stringify(Object.fromEntries(tags)),
+    Tags: JSON.stringify(Object.assign(Object.fromEntries(tags), ...custom.map(parseColumn))),
     x_Calls: String(calls),
     x_InputTokens: String(inputTokens),
     x_OutputTokens: String(outputTokens),

@@ -1,6 +1,7 @@
 // The flags of a usage query, which `flyball usage` and `kubectl flyball usage` share.
 
-import { DIMENSIONS } from '../../core/history/hour-sum.ts';
+import { isCustomPart } from '../../core/call/custom-parts.ts';
+import { NAME_COLUMNS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
 import type { Span } from '../../core/history/usage-history.ts';
 import type { ReportGroup } from '../../core/history/usage-report.ts';
@@ -9,22 +10,30 @@ import { boolean, type SettingParser, string } from '../../runtime/setting-parse
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { FOCUS_GROUPS } from './focus.ts';
 
-const GROUPS: readonly ReportGroup[] = [...DIMENSIONS, ...TIME_STEPS];
+const GROUPS: readonly ReportGroup[] = [...NAME_COLUMNS, ...TIME_STEPS];
+const GROUP_WORDS = [...NAME_COLUMNS, 'label:NAME', 'claim:NAME', 'tag:NAME', ...TIME_STEPS].join(', ');
 
 function groupList(): SettingParser<readonly ReportGroup[]> {
-  const hint = `some of ${GROUPS.join(', ')}, with commas`;
+  const hint = `some of ${GROUP_WORDS}, with commas`;
   return {
     form: 'NAME,...',
     hint,
     secret: false,
     parse: (text) => {
-      const named = [...new Set(text.split(',').map((name) => name.trim().toLowerCase()))];
-      const value = named.flatMap((name) => GROUPS.filter((group) => group === name));
+      const named = [...new Set(text.split(',').map((name) => toGroupName(name.trim())))];
+      const value = named.flatMap((name) =>
+        isCustomPart(name) ? [name] : GROUPS.filter((group) => group === name),
+      );
       return value.length === named.length
         ? { kind: 'valid', value }
         : { kind: 'invalid', problem: `is unknown; write ${hint}` };
     },
   };
+}
+
+/** Only the names of labels and claims have a case. */
+function toGroupName(text: string): string {
+  return /^(?:label|claim):/.test(text) ? text : text.toLowerCase();
 }
 
 const FLAG = { parser: boolean(), default: 'false' } as const;
@@ -36,7 +45,7 @@ export const HISTORY_FLAGS = {
     doc: `Who spent what from the start of this time until now: ${SPAN_HINT}. By default 7d.`,
   },
   period: { flag: '--period', parser: string('TIME'), doc: 'Or only within this period.' },
-  by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUPS.join(', ')}. By default agent.` },
+  by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUP_WORDS}. By default agent.` },
   json: { flag: '--json', ...FLAG, doc: 'Print it as JSON.' },
   csv: { flag: '--csv', ...FLAG, doc: 'Print it as CSV.' },
   focus: {

@@ -3,11 +3,12 @@
 import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
+import { CUSTOM_COLUMNS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
+import { toProblem } from '../../runtime/problem.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
@@ -46,7 +47,15 @@ export async function showHistory(
   where?: HistoryQuery['where'],
 ): Promise<number> {
   const { now } = request;
-  const found = await source.query({ ...request.span, by: toHistoryGroups(request.groups), where });
+  const query = { ...request.span, by: toHistoryGroups(request.groups), where };
+  const found = await source.query(query).catch((error: unknown) => {
+    // An earlier version rejects these columns, and its charges are complete without them.
+    if (request.form !== 'focus' || toProblem(error).code !== 'INVALID') throw error;
+    return source.query({
+      ...query,
+      by: query.by.filter((name) => !CUSTOM_COLUMNS.some((own) => own === name)),
+    });
+  });
   const rows = toReport(found, request.groups, now.timeZone);
   if (request.form === 'focus') terminal.out(toFocusCsv(rows, now));
   else if (request.form === 'json') terminal.out(toJson(rows, request, now));

@@ -1,6 +1,7 @@
 // Finds the key of a budget that a person names.
 
 import { KEY_PARTS } from '../call/call.ts';
+import { isCustomPart } from '../call/custom-parts.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { quoted } from '../stops/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
@@ -71,12 +72,18 @@ export function namespaceOfBucket({ ruleId, key }: BucketName): string | undefin
 /** The arguments that name a key, for a POSIX shell: `default/team/day --agent coder`. */
 export function toSearchWords({ ruleId, kind, key }: BucketName): string {
   const { name, per } = partsOfRule(ruleId);
-  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) => ` --${part} ${quoted(value)}`);
+  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) =>
+    isCustomPart(part) ? ` --key ${quoted(`${part}=${value}`)}` : ` --${part} ${quoted(value)}`,
+  );
   return name + (kind === 'key' ? flags.join('') : ' (overflow)');
 }
 
 /** Reads a search from the parameters of a request. */
-export function toSearch(query: { get(name: string): string | null }): BudgetSearch {
-  const given = KEY_PARTS.flatMap((part) => (query.get(part) === null ? [] : [[part, query.get(part)]]));
+export function toSearch(
+  query: Iterable<[string, string]> & { get(name: string): string | null },
+): BudgetSearch {
+  const given = [...query].filter(
+    ([part]) => isCustomPart(part) || KEY_PARTS.some((fixed) => fixed === part),
+  );
   return { limit: query.get('limit') ?? '', key: Object.fromEntries(given) };
 }

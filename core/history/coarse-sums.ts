@@ -1,7 +1,7 @@
 // Fits hourly sums into a row limit by merging rows. No amount is lost, and a namespace within its equal share loses no
 // detail.
 
-import { AMOUNTS, DIMENSIONS, type Dimension, HOUR_MS, type HourSum, OTHERS } from './hour-sum.ts';
+import { AMOUNTS, DIMENSIONS, type Dimension, HOUR_MS, type HourSum, OTHERS, toOthers } from './hour-sum.ts';
 
 export const DAY_MS = 24 * HOUR_MS;
 
@@ -9,10 +9,13 @@ export const DAY_MS = 24 * HOUR_MS;
 const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [
   ['session'],
   ['hourMs'],
+  ['tags'],
   ['user'],
   ['tool'],
   ['model', 'upstream'],
   ['agent'],
+  ['claims'],
+  ['labels'],
 ];
 
 const CHARACTERS_OF_ROW = 160;
@@ -138,6 +141,6 @@ function add(a: HourSum, b: HourSum): HourSum {
 function shorten(sum: HourSum, givenUp: Parts): HourSum {
   if (weightOf([sum]) === 1) return sum;
   const short = { ...sum };
-  for (const name of DIMENSIONS) if (givenUp.has(name)) short[name] = OTHERS;
+  for (const name of DIMENSIONS) if (givenUp.has(name)) short[name] = toOthers(sum[name]);
   return short;
 }

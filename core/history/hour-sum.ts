@@ -1,13 +1,23 @@
 // One row of the usage history: what one caller used of one model or tool in one hour.
 
-/**
- * The dimensions to group sums by. A missing value is UNKNOWN: the model of a tool call, or the tool of a model call.
- */
-export const DIMENSIONS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+/** The names that every call has. A missing one is UNKNOWN: the model of a tool call, or the tool of a model call. */
+export const NAME_COLUMNS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+
+/** The values of custom key parts: see custom-columns.ts. */
+export const CUSTOM_COLUMNS = ['labels', 'claims', 'tags'] as const;
+export type CustomColumn = (typeof CUSTOM_COLUMNS)[number];
+
+/** The dimensions to group sums by. */
+export const DIMENSIONS = [...NAME_COLUMNS, ...CUSTOM_COLUMNS] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
 /** Stands for values that did not fit, or are too old to be kept separately. Their amounts are not lost. */
 export const OTHERS = '(others)';
+
+/** Drops a value. An empty column stays empty, so a history without custom parts never has any. */
+export function toOthers(value: string): string {
+  return value === '' ? '' : OTHERS;
+}
 
 /**
  * What is summed, all in whole numbers.

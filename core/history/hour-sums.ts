@@ -7,7 +7,7 @@ import {
   HOUR_MS,
   type HourSum,
   NO_AMOUNTS,
-  OTHERS,
+  toOthers,
   type UsageAmounts,
 } from './hour-sum.ts';
 
@@ -15,14 +15,15 @@ type Names = Readonly<Record<Dimension, string>>;
 type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof UsageAmounts]: number };
 
 /** The names to drop, step by step. Each step may use a quarter of `maxRows` more. */
-const COARSER: readonly Partial<Names>[] = [
-  {},
-  { session: OTHERS },
-  { user: OTHERS, tool: OTHERS },
-  { model: OTHERS, upstream: OTHERS },
+const COARSER: readonly (readonly Dimension[])[] = [
+  [],
+  ['session'],
+  ['tags'],
+  ['user', 'tool'],
+  ['model', 'upstream'],
 ];
 
-/** A buffer of at most twice `maxRows` rows, plus one for each hour and namespace. */
+/** A buffer of at most twice `maxRows` rows, plus one for each hour, namespace and set of labels. */
 export class HourSums {
   readonly #maxRows: number;
   #rows = new Map<string, Row>();
@@ -63,16 +64,16 @@ export class HourSums {
     if (known !== undefined) return known;
     let names = given;
     for (const [step, fewer] of COARSER.entries()) {
-      names = { ...names, ...fewer };
+      names = without(names, fewer);
       const hasRoom = this.#rows.size < this.#maxRows * (1 + step / 4);
       if (hasRoom || this.#rows.has(keyOf(names, hourMs))) return this.#row(names, hourMs);
     }
-    return this.#row({ ...names, agent: OTHERS }, hourMs);
+    return this.#row(without(names, ['agent', 'claims']), hourMs);
   }
 
   #row(names: Names, hourMs: number): Row {
     const key = keyOf(names, hourMs);
-    const { namespace, agent, user, session, tool, model, upstream } = names;
+    const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
     const row = this.#rows.get(key) ?? {
       hourMs,
       namespace,
@@ -82,11 +83,20 @@ export class HourSums {
       tool,
       model,
       upstream,
+      labels,
+      claims,
+      tags,
       ...NO_AMOUNTS,
     };
     this.#rows.set(key, row);
     return row;
   }
+}
+
+function without(names: Names, dropped: readonly Dimension[]): Names {
+  const fewer = { ...names };
+  for (const name of dropped) fewer[name] = toOthers(names[name]);
+  return fewer;
 }
 
 function isSame(a: Names, b: Names): boolean {
@@ -97,11 +107,15 @@ function isSame(a: Names, b: Names): boolean {
     a.user === b.user &&
     a.agent === b.agent &&
     a.upstream === b.upstream &&
-    a.namespace === b.namespace
+    a.namespace === b.namespace &&
+    a.labels === b.labels &&
+    a.claims === b.claims &&
+    a.tags === b.tags
   );
 }
 
 /** No name has a control character. */
-function keyOf({ namespace, agent, user, session, tool, model, upstream }: Names, hourMs: number): string {
-  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}`;
+function keyOf(names: Names, hourMs: number): string {
+  const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
+  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}`;
 }

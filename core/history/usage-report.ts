@@ -1,17 +1,30 @@
 // Groups history rows into the report that a user requested.
 
+import type { CustomPart } from '../call/call.ts';
+import { columnOf, valueIn } from './custom-columns.ts';
 import { type Dimension, sumAmounts, type UsageAmounts } from './hour-sum.ts';
 import { type NamedSpan, spanAt, TIME_STEPS, type TimeStep } from './time-span.ts';
 import type { HistoryQuery, HistoryRow } from './usage-history.ts';
 
-export type ReportGroup = Dimension | TimeStep;
+export type ReportGroup = Dimension | CustomPart | TimeStep;
 
 /** `values`: one for each group, in their order. */
 export type ReportRow = { readonly values: readonly string[]; readonly amounts: UsageAmounts };
 
 /** The fields that the history query must group by for this report. */
 export function toHistoryGroups(groups: readonly ReportGroup[]): HistoryQuery['by'] {
-  return [...new Set(groups.map((group) => (isTimeStep(group) ? 'hourMs' : group)))];
+  return [...new Set(groups.map((group) => (isTimeStep(group) ? 'hourMs' : dimensionOf(group))))];
+}
+
+/** The dimension that holds the values of this group. */
+export function dimensionOf(group: Dimension | CustomPart): Dimension {
+  return isCustom(group) ? columnOf(group) : group;
+}
+
+/** The value of a row that was grouped by `dimensionOf(group)`. Several rows may have the same one. */
+export function valueOfGroup(row: HistoryRow, group: Dimension | CustomPart): string {
+  const text = row[dimensionOf(group)] ?? '';
+  return isCustom(group) ? valueIn(text, group) : text;
 }
 
 /** The report's rows, sorted by time, then by spend descending, then by name. */
@@ -21,7 +34,7 @@ export function toReport(
   timeZone: string,
 ): ReportRow[] {
   const readers = groups.map((group) =>
-    isTimeStep(group) ? labelReader(group, timeZone) : (row: HistoryRow) => row[group] ?? '',
+    isTimeStep(group) ? labelReader(group, timeZone) : (row: HistoryRow) => valueOfGroup(row, group),
   );
   const found = new Map<string, ReportRow>();
   for (const row of rows.toSorted((a, b) => (a.hourMs ?? 0) - (b.hourMs ?? 0))) {
@@ -51,6 +64,10 @@ function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => str
     if (span === undefined || wallMs >= span.toMs) span = spanAt(step, { wallMs, timeZone });
     return span.label;
   };
+}
+
+function isCustom(group: ReportGroup): group is CustomPart {
+  return group.includes(':');
 }
 
 function isTimeStep(group: ReportGroup | undefined): group is TimeStep {

@@ -1,6 +1,7 @@
 // The current activity of one agent, as one sidecar sees it. It is plain data, which sidecars report to the control
 // plane.
 
+import type { CustomValues } from '../call/call.ts';
 import type { Reason, Violation } from '../denial/denial.ts';
 
 /** A call that was denied or held. It has no prompt, argument or path. Times are by the wall clock. */
@@ -10,6 +11,7 @@ export type LimitedDecision = {
   readonly outcome: 'deny' | 'hold';
   readonly user: string;
   readonly session: string;
+  readonly keys?: CustomValues | undefined;
   /** The model; for calls without one the tool. */
   readonly subject: string;
   /** The reason of a denial. */

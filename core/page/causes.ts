@@ -187,9 +187,9 @@ function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
 export function limitOfDecision(
   limits: ShownLimits,
   { namespace: tenant, agent }: AgentActivity,
-  { policy, limit, user, session, subject }: LimitedDecision,
+  { policy, limit, user, session, subject, keys }: LimitedDecision,
 ): ShownLimit | undefined {
-  return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject });
+  return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject, ...keys });
 }
 
 /** When a denial ends. The announced wait has jitter, so with `limit` a budget ends exactly with its period. */

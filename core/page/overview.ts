@@ -5,7 +5,7 @@ import type { Days } from './days.ts';
 import type { Forecast, Overview } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
-import { toTime } from './viewer-context.ts';
+import { reaches, toTime } from './viewer-context.ts';
 
 /** The most lines of "Blocked now". */
 const MAX_LINES = 12;
@@ -38,6 +38,7 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
     namespaces: spending.namespaces,
+    customParts: toCustomParts(scene),
     agents: spending.agents,
     hours: spending.hours,
     limits: scene.limits.count,
@@ -47,6 +48,13 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
     next: toNext(scene),
   };
+}
+
+function toCustomParts({ state: { policies = [] }, context }: Scene): Overview['customParts'] {
+  const shown = policies.filter(
+    ({ namespace }) => namespace === undefined || reaches(context.shown, namespace),
+  );
+  return [...new Set(shown.flatMap(({ customParts = [] }) => customParts))].sort();
 }
 
 function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending): Overview['month'] {

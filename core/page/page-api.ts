@@ -2,6 +2,8 @@
 // millionths), and times in ISO 8601. Every GET takes `namespace` and `timeZone`, and responds with an ETag. The IANA
 // time zone defines where days begin, and the times in sentences.
 
+import type { CustomPart } from '../call/call.ts';
+import { isCustomPart } from '../call/custom-parts.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 
@@ -92,6 +94,8 @@ export type Overview = {
   readonly may: { readonly answer: boolean; readonly stop: boolean };
   /** Those that the viewer may see, 200 at most. */
   readonly namespaces: readonly string[];
+  /** The custom key parts that the viewer's policies name. Rows can be grouped by them. */
+  readonly customParts: readonly CustomPart[];
   /** Agents that have called this month or are running. `only` is set if there is exactly one. */
   readonly agents: {
     readonly count: number;
@@ -121,7 +125,11 @@ export type Overview = {
 };
 
 export const GROUPINGS = ['namespace', 'agent', 'user', 'session', 'tool', 'model'] as const;
-export type Grouping = (typeof GROUPINGS)[number];
+export type Grouping = (typeof GROUPINGS)[number] | CustomPart;
+
+export function parseGrouping(text: string): Grouping | undefined {
+  return isCustomPart(text) ? text : GROUPINGS.find((each) => each === text);
+}
 
 /** The fields that rows can be ordered by. With a leading `-`, the largest come first. */
 export const ORDERS = ['name', 'state', 'today', 'week', 'month', 'calls', 'denied', 'limit'] as const;

@@ -2,6 +2,7 @@
 
 import type { Approval } from '../approvals/approval.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
+import type { Policy } from '../policy/policy.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAction } from '../stops/stop-action.ts';
 import type { MostUsed } from '../view/limit-view.ts';
@@ -14,6 +15,8 @@ export type SidecarCounts = { readonly connected: number; readonly silent: numbe
 export type PageState = MostUsed & {
   /** The revision of the active policies. */
   readonly revision: number;
+  /** The custom key parts of the active policies. */
+  readonly policies?: readonly Pick<Policy, 'namespace' | 'customParts'>[];
   readonly sidecars: SidecarCounts;
   /** The counts by namespace; absent for a standalone sidecar. */
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;

@@ -1,5 +1,6 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
+import { isCustomPart } from '../call/custom-parts.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, type Period, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
@@ -19,7 +20,7 @@ export type ShownLimit = {
   readonly endMs?: number;
 };
 
-/** The key parts that a decision contains. */
+/** The key parts that a decision contains, beside the custom ones. */
 const DECISION_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
 
 export class ShownLimits {
@@ -62,7 +63,7 @@ export class ShownLimits {
   #index(limit: ShownLimit): void {
     const { policy, name, key } = limit.row;
     const named = this.#byName.get(toNameKey(policy, name)) ?? {
-      parts: DECISION_PARTS.filter((part) => part in key),
+      parts: Object.keys(key).filter((part) => DECISION_PARTS.includes(part) || isCustomPart(part)),
       keys: new Map<string, ShownLimit>(),
     };
     this.#byName.set(toNameKey(policy, name), named);

@@ -175,7 +175,9 @@ function touches({ hoursMs }: { readonly hoursMs: readonly number[] }, { fromMs,
 }
 
 function mayMatch({ names }: SumTable, { where }: HistoryQuery): boolean {
-  return DIMENSIONS.every((name) => where?.[name]?.some((value) => names[name].includes(value)) ?? true);
+  return DIMENSIONS.every(
+    (name) => where?.[name]?.some((value) => (names[name] ?? ['']).includes(value)) ?? true,
+  );
 }
 
 type Groups = Map<string, { -readonly [Field in keyof HistoryRow]: HistoryRow[Field] }>;

@@ -2,21 +2,22 @@
 
 import {
   AMOUNTS,
-  DIMENSIONS,
+  CUSTOM_COLUMNS,
   type Dimension,
   HOUR_MS,
   type HourSum,
+  NAME_COLUMNS,
   type UsageAmounts,
 } from '../../core/history/hour-sum.ts';
 
 type Column = Dimension | keyof UsageAmounts | 'hour';
 
+/** Empty CUSTOM_COLUMNS are left out. Earlier versions wrote none of them, and no `guessedMicros`. */
 export type SumTable = {
-  readonly names: Readonly<Record<Dimension, readonly string[]>>;
+  readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
   /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
-  readonly columns: Readonly<Record<Exclude<Column, 'guessedMicros'>, readonly number[]>> & {
-    /** Absent in tables that earlier versions wrote. */
-    readonly guessedMicros?: readonly number[];
+  readonly columns: Readonly<Partial<Record<Column, readonly number[]>>> & {
+    readonly hour: readonly number[];
   };
 };
 
@@ -24,7 +25,8 @@ export function toTable(sums: readonly HourSum[]): SumTable {
   const names: Partial<Record<Dimension, string[]>> = {};
   const columns: Partial<Record<Column, number[]>> = { hour: sums.map(({ hourMs }) => hourMs / HOUR_MS) };
   for (const name of AMOUNTS) columns[name] = sums.map((sum) => sum[name]);
-  for (const name of DIMENSIONS) {
+  const custom = CUSTOM_COLUMNS.filter((name) => sums.some((sum) => sum[name] !== ''));
+  for (const name of [...NAME_COLUMNS, ...custom]) {
     const positions = new Map<string, number>();
     columns[name] = sums.map((sum) => {
       const known = positions.get(sum[name]);
@@ -33,18 +35,19 @@ export function toTable(sums: readonly HourSum[]): SumTable {
     });
     names[name] = [...positions.keys()];
   }
-  return { names, columns } as SumTable; // Every column was filled above.
+  return { names, columns } as SumTable; // `hour` was filled above.
 }
 
 /** In the order in which `toTable` got them. */
 export function toSums({ names, columns }: SumTable): HourSum[] {
   const text = (name: Dimension): ((row: number) => string) => {
     let next = 0;
-    const values = columns[name].map((at) => names[name][at < 0 ? next++ : at]);
-    return (row) => values[row] ?? '';
+    const values = columns[name]?.map((at) => names[name]?.[at < 0 ? next++ : at]);
+    return (row) => values?.[row] ?? '';
   };
   const [namespace, agent, user, session] = [text('namespace'), text('agent'), text('user'), text('session')];
   const [tool, model, upstream] = [text('tool'), text('model'), text('upstream')];
+  const [labels, claims, tags] = [text('labels'), text('claims'), text('tags')];
   const amount = (column: readonly number[] | undefined, row: number): number => column?.[row] ?? 0;
   // One literal: rows that are built field by field take several times as long to make and to read.
   return columns.hour.map((hour, row) => ({
@@ -56,6 +59,9 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     tool: tool(row),
     model: model(row),
     upstream: upstream(row),
+    labels: labels(row),
+    claims: claims(row),
+    tags: tags(row),
     calls: amount(columns.calls, row),
     held: amount(columns.held, row),
     denied: amount(columns.denied, row),

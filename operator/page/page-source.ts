@@ -53,6 +53,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
     return {
       ...limits,
       revision,
+      policies: parts.policies(),
       agents,
       ...countSidecars(sidecars, revision, board),
       stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),

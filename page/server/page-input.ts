@@ -5,7 +5,7 @@ import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
-import { type AnswerRequest, GROUPINGS, ORDERS } from '../../core/page/page-api.ts';
+import { type AnswerRequest, GROUPINGS, ORDERS, parseGrouping } from '../../core/page/page-api.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
@@ -45,9 +45,9 @@ export function parseOffset(query: URLSearchParams): number {
 
 export function parseRowsQuery(query: URLSearchParams): RowsQuery {
   const wanted = query.get('order') || '-month';
-  const by = GROUPINGS.find((each) => each === (query.get('by') || 'agent'));
+  const by = parseGrouping(query.get('by') || 'agent');
   const order = ORDERS.find((each) => each === wanted.replace(/^-/, ''));
-  if (by === undefined) throw invalid('by', `one of ${GROUPINGS.join(', ')}`);
+  if (by === undefined) throw invalid('by', `one of ${GROUPINGS.join(', ')}, or a part such as label:team`);
   if (order === undefined)
     throw invalid('order', `one of ${ORDERS.join(', ')}, with - for the largest first`);
   return {

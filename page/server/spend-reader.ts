@@ -2,8 +2,9 @@
 // loop between steps, so that calls are not delayed.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { HOUR_MS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { HOUR_MS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
+import { dimensionOf, valueOfGroup } from '../../core/history/usage-report.ts';
 import type { AgentParts } from '../../core/page/agent-view.ts';
 import type { NamedAgent } from '../../core/page/causes.ts';
 import type { Days } from '../../core/page/days.ts';
@@ -65,13 +66,13 @@ export class SpendReader {
   async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
     const question: SpendQuery = {
       ...selection,
-      by: grouping === 'agent' ? ['namespace', 'agent'] : [grouping],
+      by: grouping === 'agent' ? ['namespace', 'agent'] : [dimensionOf(grouping)],
     };
     const spans = toPastSpans(days);
     const revisions = await this.#revisionsOf([...spans, days.today]);
-    const key = keyOf(question, days.today);
+    const key = grouping + keyOf(question, days.today);
     const usesOf = async (span: Span, at: number): Promise<SpanUse[]> =>
-      (await this.#query(question, span, revisions[at])).map((row) => toUse(row, grouping));
+      toUses(await this.#query(question, span, revisions[at]), grouping);
     const sumPast = async (): Promise<Map<string, PastSpend>> => {
       const rows = new Map<string, PastSpend>();
       for (const [at, span] of spans.entries()) {
@@ -134,11 +135,16 @@ function toPastSpans({ past, month }: Days) {
     : days;
 }
 
-function toUse(row: HistoryRow, grouping: Grouping): SpanUse {
-  const namespace = grouping === 'agent' ? (row.namespace ?? '') : '';
+function toUses(rows: readonly HistoryRow[], grouping: Grouping): SpanUse[] {
+  if (grouping === 'agent') return rows.map((row) => toUse(row.namespace ?? '', row.agent ?? '', row));
+  const named = Map.groupBy(rows, (row) => valueOfGroup(row, grouping));
+  return Array.from(named, ([name, own]) => toUse('', name, sumAmounts(own)));
+}
+
+function toUse(namespace: string, name: string, row: UsageAmounts): SpanUse {
   return {
     namespace,
-    name: row[grouping] ?? '',
+    name,
     spent: row.spendMicros,
     guessed: row.guessedMicros,
     calls: row.calls,

@@ -29,7 +29,7 @@ const MODEL_CHANGE: Required<ModelChange> = {
 const CAUSES: Required<WaitCauses> = { ahead: 2, debt: 3, reserved: 4 };
 const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
-  call: { ...CALL, isFromModel: true, isPriceGuessed: true },
+  call: { ...CALL, keys: { 'label:team': 'research' }, isFromModel: true, isPriceGuessed: true },
   denial: { ...DENIAL, policy: VIOLATION.policy, violations: [{ ...VIOLATION, ...CAUSES, maxPerCall: 7 }] },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
@@ -75,6 +75,7 @@ function fieldsOf(object: object, prefix = ''): [string, string][] {
   return Object.entries(object).flatMap(([name, value]): [string, string][] => {
     const path = prefix + name;
     if (Array.isArray(value)) return [[path, 'array'], ...fieldsOf(value[0], `${path}[].`)];
+    if (path === 'keys') return [[path, 'object']];
     if (typeof value === 'object') return [[path, 'object'], ...fieldsOf(value, `${path}.`)];
     return [[path, typeof value]];
   });

@@ -17,7 +17,18 @@ import { FORMAT } from '../../history/history-sql.ts';
 import { SqlThread } from '../../history/sql-thread.ts';
 import { type OpenHistory, openHistory } from '../../history/sqlite-history.ts';
 import { until } from '../sidecar/until.ts';
-import { answerOf, anyQuery, anySum, DAY_MS, EVER, START_MS, sorted, sumOf } from './sums.ts';
+import {
+  answerOf,
+  anyQuery,
+  anySum,
+  BY_TEAM,
+  DAY_MS,
+  EVER,
+  floodOfTags,
+  START_MS,
+  sorted,
+  sumOf,
+} from './sums.ts';
 
 const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
 
@@ -119,11 +130,19 @@ it('however many names there are, the rows stay bounded and each namespace keeps
   const history = open(undefined, 50);
   const sums = fc
     .sample(anySum, { numRuns: 2_000, seed: 1 })
-    .map((sum) => ({ ...sum, model: 'm', upstream: 'u' }));
+    .map((sum) => ({ ...sum, model: 'm', upstream: 'u', labels: '' }));
   for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
   const query = { ...EVER, by: ['namespace'] } as const;
   expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
   expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
+});
+
+it('a flood of tags today erases the team of no day', async () => {
+  const history = open(undefined, 50);
+  const sums = [...floodOfTags(12, START_MS - 4 * DAY_MS), ...floodOfTags(2_000)];
+  await history.add(sums);
+  expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
+  expect(sorted(await history.query(BY_TEAM))).toEqual(sorted(answerOf(sums, BY_TEAM)));
 });
 
 it('a sum from a clock that is years ahead makes nothing else be forgotten', async () => {
@@ -160,9 +179,9 @@ it.each([
   ],
   ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 3, and this flyball reads 2',
+    'has format 4, and this flyball reads 3',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 3'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 4'),
   ],
 ])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
   const file = newFile();

@@ -1,6 +1,7 @@
 // Sums for tests of the usage history, and the reference model of its queries.
 
 import fc from 'fast-check';
+import { toColumns } from '../../core/history/custom-columns.ts';
 import { DIMENSIONS, HOUR_MS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 
@@ -21,11 +22,27 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
     tool: 'unknown',
     model: 'gpt-5',
     upstream: 'openai',
+    labels: '',
+    claims: '',
+    tags: '',
     ...NO_AMOUNTS,
     calls: 1,
     spendMicros: 100,
     ...given,
   };
+}
+
+export const BY_TEAM = { ...EVER, by: ['labels', 'claims'] } as const;
+
+/** Calls of six teams, by label and claim, each with a tag of its own. The last team begins late. */
+export function floodOfTags(count: number, hourMs = START_MS): HourSum[] {
+  return Array.from({ length: count }, (_, at) => {
+    const team = at === count - 1 ? 'late' : `team-${at % 5}`;
+    return sumOf({
+      hourMs,
+      ...toColumns({ 'label:team': team, 'claim:team': team, 'tag:job': `job-${at}` }),
+    });
+  });
 }
 
 const name = fc.constantFrom('a', 'b', "o'; DROP TABLE hour; --", 'عميل', 'A');

@@ -1,8 +1,9 @@
-// The usage history that the released version c1a7f773 stored, without `guessedMicros`, still opens. That version wrote
-// `released/c1a7f773/`, which is never regenerated.
+// The usage history that the released version c1a7f773 stored, without `guessedMicros` and custom parts, still opens.
+// That version wrote `released/c1a7f773/`, which is never regenerated.
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished } from 'vitest';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import { openHistory } from '../../history/sqlite-history.ts';
@@ -16,23 +17,45 @@ import { temporaryFolder } from '../temporary-folder.ts';
 const released = (name: string): URL => new URL(`released/c1a7f773/${name}`, import.meta.url);
 
 const TOTAL = { ...EVER, by: [] };
-const GUESSED = sumOf({ hourMs: Date.UTC(2026, 11, 27, 10), spendMicros: 100, guessedMicros: 40 });
+const GUESSED = sumOf({
+  hourMs: Date.UTC(2026, 11, 27, 10),
+  spendMicros: 100,
+  guessedMicros: 40,
+  labels: '{"label:team":"a"}',
+});
+const BY_LABELS = { ...EVER, by: ['labels'] } as const;
 
-it('usage.db is read unchanged, and migrated by the first write, also under an open reader', async () => {
+/** What the version with format 2 did to a file of format 1. */
+const TO_FORMAT_2 =
+  'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0; PRAGMA user_version = 2';
+
+it.each([
+  1, 2,
+])('usage.db of format %i is read unchanged, and migrated by the first write, also under an open reader', async (format) => {
   const file = join(temporaryFolder(), 'usage.db');
   copyFileSync(released('usage.db'), file);
+  if (format === 2) {
+    const database = new DatabaseSync(file);
+    database.exec(TO_FORMAT_2);
+    database.close();
+  }
+  const bytes = readFileSync(file);
   const [reader, writer] = [openHistory(file), openHistory(file)];
   onTestFinished(async () => void (await Promise.all([reader.close(), writer.close()])));
   const before = { calls: 170, spendMicros: 716_610, guessedMicros: 0 };
   expect(await reader.query(TOTAL)).toMatchObject([before]);
-  expect(await reader.query({ ...EVER, by: ['namespace'] })).toMatchObject([before]);
-  expect(readFileSync(file).equals(readFileSync(released('usage.db')))).toBe(true);
+  expect(await reader.query({ ...EVER, by: ['namespace', 'labels'] })).toMatchObject([before]);
+  expect(readFileSync(file).equals(bytes)).toBe(true);
   await writer.add([GUESSED]);
   await reader.add([GUESSED]);
   expect(await reader.query(TOTAL)).toMatchObject([{ calls: 172, spendMicros: 716_810, guessedMicros: 80 }]);
+  expect(await reader.query(BY_LABELS)).toMatchObject([
+    { labels: '', calls: 170 },
+    { labels: GUESSED.labels, calls: 2 },
+  ]);
 });
 
-it('the history in etcd is whole, and takes guessed spend', async () => {
+it('the history in etcd is whole, and takes guessed spend and labels', async () => {
   const store = createMemoryStore(createClock());
   const lines = readFileSync(released('usage-etcd.jsonl'), 'utf8').trimEnd().split('\n');
   const entries = lines.map((line) => JSON.parse(line) as [key: string, value: string]);
@@ -49,5 +72,9 @@ it('the history in etcd is whole, and takes guessed spend', async () => {
   await intake.write();
   expect(await history.query(TOTAL)).toMatchObject([
     { calls: 265, spendMicros: 1_310_100, guessedMicros: 40 },
+  ]);
+  expect(await history.query(BY_LABELS)).toMatchObject([
+    { labels: '', calls: 264 },
+    { labels: GUESSED.labels, calls: 1 },
   ]);
 });

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { HOUR_MS, sumAmounts } from '../../core/history/hour-sum.ts';
 import { atOnce } from '../../runtime/slices.ts';
 import { readUsage, toUsageMessageInSteps } from '../../wire/usage-message.ts';
+import { answerOf, BY_TEAM, floodOfTags, sorted } from '../history/sums.ts';
 import { START_MS, sumOf } from '../operator/history/sample-sums.ts';
 
 const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
@@ -20,6 +21,9 @@ describe('a report of usage', () => {
       tool: 'tool',
       model: 'model',
       upstream: 'upstream',
+      labels: '',
+      claims: '',
+      tags: '',
       calls: 1,
       held: 2,
       denied: 3,
@@ -29,7 +33,7 @@ describe('a report of usage', () => {
       spendMicros: 7,
       guessedMicros: 3,
     };
-    expect(read([[...ROW, 'later']])).toEqual([sum]);
+    expect(read([[...ROW, '', '', '', 'later']])).toEqual([sum]);
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
   });
 
@@ -43,6 +47,19 @@ describe('a report of usage', () => {
       sumOf({ hourMs: START_MS - (at % 744) * HOUR_MS, agent: long(at).slice(-100), session: long(at) }),
     );
     expect(sumAmounts(readUsage(toUsageMessage(1, sums, START_MS)).sums)).toEqual(sumAmounts(sums));
+  });
+
+  it('keeps the spend of each team under a flood of tags', () => {
+    const flood = floodOfTags(5_000, START_MS);
+    const { sums } = readUsage(toUsageMessage(1, flood, START_MS));
+    expect(sorted(answerOf(sums, BY_TEAM))).toEqual(sorted(answerOf(flood, BY_TEAM)));
+  });
+
+  it('keeps its amounts, but no custom value that is invalid or in the wrong column', () => {
+    const row = [...ROW, '{"label:b":"1","tag:x":"2","label:a":"3","label:c":"\\n"}', '{"claim:', 7];
+    expect(read([row])).toMatchObject([
+      { labels: '{"label:a":"3","label:b":"1"}', claims: '', tags: '', calls: 1 },
+    ]);
   });
 
   it('has names that can be printed', () => {

@@ -1,7 +1,7 @@
 // The current view. It is kept in the URL, so that views can be shared and Back works.
 
 import { signal } from '@preact/signals';
-import { GROUPINGS, type Grouping, ORDERS } from '../../../core/page/page-api.ts';
+import { type Grouping, ORDERS, parseGrouping } from '../../../core/page/page-api.ts';
 
 /** '' is the default of each field, and is left out of the URL. */
 export type Address = {
@@ -26,7 +26,7 @@ function parseAddress(search: string): Address {
   return {
     view: oneOf('view', ['limits', 'activity']),
     namespace: text('namespace'),
-    by: oneOf('by', GROUPINGS),
+    by: parseGrouping(text('by')) ?? '',
     order: oneOf('order', [...ORDERS, ...ORDERS.map((order) => `-${order}`)]),
     q: text('q'),
     agent: text('agent'),

@@ -28,7 +28,8 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
   const by = address.value.by || firstGrouping(overview, hasNamespaces);
   const order = address.value.order || '-month';
   const { value, url, problem, pages } = usePages<RowsReply>('rows', { namespace, by, order, q });
-  const choices = GROUPINGS.filter((each) => each !== 'namespace' || hasNamespaces || by === each);
+  const fixed = GROUPINGS.filter((each) => each !== 'namespace' || hasNamespaces || by === each);
+  const choices = [...new Set([...fixed, ...overview.customParts, by])];
   return (
     <section class="spend" aria-labelledby="spend">
       <div class="bar">

@@ -2,10 +2,11 @@
 
 import type { ComponentChildren } from 'preact';
 import { UNKNOWN } from '../../../core/call/call.ts';
+import { isCustomPart } from '../../../core/call/custom-parts.ts';
 import {
-  GROUPINGS,
   type Grouping,
   type ORDERS,
+  parseGrouping,
   type RowsReply,
   type SpendRow,
 } from '../../../core/page/page-api.ts';
@@ -24,10 +25,18 @@ type Column = {
   readonly cell: (row: SpendRow) => ComponentChildren;
 };
 
+const FULLEST: Column = {
+  title: 'Fullest limit',
+  class: 'roomy',
+  order: 'limit',
+  cell: (row) => <Fullest row={row} />,
+};
+
 /** Orders that are ascending by default. */
 const RISING: readonly string[] = ['name', 'state'];
 
-export const titleOf = (by: Grouping): string => by.charAt(0).toUpperCase() + by.slice(1);
+export const titleOf = (by: Grouping): string =>
+  isCustomPart(by) ? by : by.charAt(0).toUpperCase() + by.slice(1);
 const keyOf = ({ namespace, name }: SpendRow): string => `${namespace}/${name}`;
 
 /**
@@ -44,7 +53,7 @@ export function SpendTable({
   readonly month: string;
 }) {
   const asked = new URLSearchParams(url.slice(url.indexOf('?')));
-  const by = GROUPINGS.find((each) => each === asked.get('by')) ?? 'agent';
+  const by = parseGrouping(asked.get('by') ?? '') ?? 'agent';
   const rows = useStableOrder(reply.rows, url, keyOf);
   const columns = columnsOf(by, month, reply);
   const head = { title: titleOf(by), class: '', order: 'name' } as const;
@@ -117,7 +126,7 @@ function columnsOf(by: Grouping, month: string, { sum, rows }: RowsReply): Colum
       cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{whole(denied)}</span>,
     },
   ];
-  if (by !== 'agent') return figures;
+  if (by !== 'agent') return isCustomPart(by) ? [...figures, FULLEST] : figures;
   return [
     {
       title: 'State',
@@ -126,7 +135,7 @@ function columnsOf(by: Grouping, month: string, { sum, rows }: RowsReply): Colum
       cell: ({ state }) => state && <span class={`is-${state}`}>{STATE_WORDS[state]}</span>,
     },
     ...figures,
-    { title: 'Fullest limit', class: 'roomy', order: 'limit', cell: (row) => <Fullest row={row} /> },
+    FULLEST,
   ];
 }
 

@@ -2,7 +2,9 @@
 
 import type { Call } from '../../../core/call/call.ts';
 import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
+import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
+import { toColumns } from '../../../core/history/custom-columns.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
@@ -13,12 +15,14 @@ import { LastMinute, type MinuteUse } from './last-minute.ts';
 type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
 
 const MAX_DECISIONS = 50;
+const NO_COLUMNS = toColumns(undefined);
 
 /** Hourly sums and recent decisions of one sidecar. The agent roster bounds the number of agents. */
 export class CallHistory {
   readonly sums = new HourSums();
   readonly #namespace: string;
   readonly #agents = new Map<string, Agent>();
+  readonly #toColumns = rememberLast(toColumns);
 
   constructor(namespace: string) {
     this.#namespace = namespace;
@@ -73,8 +77,12 @@ export class CallHistory {
     });
   }
 
-  #amountsOf({ tenant: namespace, agent, user, session, tool, model, upstream }: Call, wallMs: number) {
-    return this.sums.at({ namespace, agent, user, session, tool, model, upstream }, wallMs);
+  #amountsOf({ tenant: namespace, agent, user, session, tool, model, upstream, keys }: Call, wallMs: number) {
+    const { labels, claims, tags } = keys === undefined ? NO_COLUMNS : this.#toColumns(keys);
+    return this.sums.at(
+      { namespace, agent, user, session, tool, model, upstream, labels, claims, tags },
+      wallMs,
+    );
   }
 
   #agentOf(name: string): Agent {
@@ -94,6 +102,7 @@ function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefi
     outcome: denial === undefined ? 'hold' : 'deny',
     user: call.user,
     session: call.session,
+    keys: call.keys,
     subject: call.kind === 'LLM' ? call.model : call.tool,
     reason: denial?.reason,
     waitMs: denial?.waitMs ?? waited.heldMs,

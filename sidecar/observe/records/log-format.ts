@@ -1,6 +1,7 @@
 // Formats decision log lines. It builds the JSON by hand, because this runs twice per call and JSON.stringify is
 // slower.
 
+import type { CustomValues } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
 import { burstOf, waitCausesOf } from '../../../core/denial/violation.ts';
@@ -11,6 +12,7 @@ import type { DecisionRecord, SettlementRecord } from './log-line.ts';
 const MAX_CALLER_TEXT = 64;
 const MAX_NAME = 128;
 const MAX_LIMITS = 8;
+const MAX_KEYS = 24;
 const MAX_CACHED = 1_000;
 
 /**
@@ -67,6 +69,7 @@ export class LogFormat {
   readonly #targetPart = rememberLast((session: string, pod: string, kind: string, upstream: string) =>
     [this.#session.of(session), this.#pod.of(pod), `,"kind":"${kind}"`, this.#upstream.of(upstream)].join(''),
   );
+  readonly #keysPart = rememberLast(keysField);
   readonly #namePart = rememberLast((revision: number, namespace: string, policy: string, limit: string) =>
     [
       '{"revision":',
@@ -84,7 +87,7 @@ export class LogFormat {
       ].join(''),
   );
 
-  /** The line of a decision, with its line break. At most 16 KiB. */
+  /** The line of a decision, with its line break. At most 16 KiB, or 32 with custom key parts. */
   decision(decision: DecisionRecord): string {
     const { call, denial } = decision;
     return (
@@ -95,6 +98,7 @@ export class LogFormat {
       this.#targetPart(call.session, call.pod, call.kind, call.upstream) +
       this.#model.of(call.model) +
       this.#tool.of(call.tool) +
+      (call.keys === undefined ? '' : this.#keysPart(call.keys)) +
       (call.isFromModel === true ? ',"fromModel":true' : '') +
       priorities(decision) +
       (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
@@ -151,6 +155,14 @@ export class LogFormat {
       (settlement.isPriceGuessed ? '","priceGuessed":true}\n' : '"}\n')
     );
   }
+}
+
+function keysField(keys: CustomValues): string {
+  const kept = Object.entries(keys).slice(0, MAX_KEYS);
+  const fields = kept.map(
+    ([part, value]) => `"${part}":${JSON.stringify(toPrintable(value, MAX_CALLER_TEXT))}`,
+  );
+  return `,"keys":{${fields.join()}}`;
 }
 
 function priorities({ priorities: given }: DecisionRecord): string {

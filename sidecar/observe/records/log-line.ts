@@ -1,7 +1,8 @@
 // The types of decision log lines, and their parser. Every field of a line is listed here; none holds a prompt, a tool
 // argument, a key or a path. `log-format.ts` writes the lines.
 
-import type { Call, CallKind } from '../../../core/call/call.ts';
+import type { Call, CallKind, CustomValues } from '../../../core/call/call.ts';
+import { parseCustomValues } from '../../../core/call/custom-parts.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { PeriodName } from '../../../core/common/calendar.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
@@ -105,6 +106,8 @@ export type DecisionLine = {
   readonly upstream: string;
   readonly model: string;
   readonly tool: string;
+  /** Present if policies or stops name custom key parts. */
+  readonly keys?: CustomValues;
   /** Present only if this is a tool call in a model's response, not a request. */
   readonly fromModel?: true;
   /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
@@ -170,7 +173,7 @@ const DECISION_FIELDS: Readonly<
   Record<
     Exclude<
       keyof DecisionLine,
-      'limits' | 'fromModel' | 'detail' | 'priorities' | 'modelChange' | 'priceGuessed'
+      'limits' | 'keys' | 'fromModel' | 'detail' | 'priorities' | 'modelChange' | 'priceGuessed'
     >,
     FieldType
   >
@@ -257,6 +260,7 @@ function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | 
     ...decision,
     ...(raw.fromModel === true && { fromModel: true }),
     ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
+    ...readKeys(raw.keys),
     ...readPriorities(raw.priorities),
     ...readModelChange(raw.modelChange),
     limits,
@@ -267,6 +271,14 @@ function readLimit(raw: unknown): object | undefined {
   if (!isMap(raw)) return undefined;
   const limit = pick(raw, LIMIT_FIELDS);
   return limit && Object.assign(limit, ...CAUSE_FIELDS.map((name) => pick(raw, { [name]: 'number' })));
+}
+
+function readKeys(raw: unknown): Pick<DecisionLine, 'keys'> {
+  const keys = Object.entries(parseCustomValues(raw) ?? {}).map(([part, value]) => [
+    part,
+    toPrintable(value, MAX_TEXT),
+  ]);
+  return keys.length === 0 ? {} : { keys: Object.fromEntries(keys) };
 }
 
 function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {

@@ -62,6 +62,7 @@ function toSource(page: OwnPageParts): PageSource {
       return {
         ...toAllLimits(governor.views),
         revision: governor.active.policies.revision,
+        policies: [{ namespace: undefined, customParts: governor.active.policies.custom?.parts ?? [] }],
         sidecars: { connected: 1, silent: 0, behind: 0 },
         stops: [...active, ...ofOthers],
         agents: page.activity(),

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { DIMENSIONS } from '../../../core/history/hour-sum.ts';
+import { NAME_COLUMNS } from '../../../core/history/hour-sum.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { openHistory } from '../../../history/sqlite-history.ts';
 import { createFolder } from '../../folder.ts';
@@ -81,7 +81,7 @@ describe('after runs that have ended, two of them at once', () => {
   });
 
   it('each run is a session, and the file has no prompt or key', async () => {
-    const { rows } = JSON.parse((await usage(`--by ${DIMENSIONS} --json`)).out);
+    const { rows } = JSON.parse((await usage(`--by ${NAME_COLUMNS} --json`)).out);
     expect(new Set(rows.map(({ session }: { session: string }) => session)).size).toBe(3);
     expect(readFileSync(folder.pathOf('home/flyball/usage.db'), 'latin1')).not.toContain(CANARY);
   });

@@ -199,3 +199,19 @@ it('a replay says how many calls were logged at a guessed price', async () => {
   const guessed = lines(9_000).replace(/}\n$/, ',"priceGuessed":true}\n');
   expect(await textOf(THREE, calls(1) + guessed)).toMatch(/of ~\$0\.02 .*1 call logged at a guessed price/s);
 });
+
+it('counts calls by their logged custom values, and those without any as one key', async () => {
+  const ofTeam = (agent: string, fromMs: number) =>
+    calls(4, { agent, keys: { 'label:team': agent } }, fromMs);
+  const log =
+    ofTeam('a', 0) +
+    ofTeam('b', 10_000) +
+    calls(2, { agent: 'c' }, 20_000) +
+    calls(3, { agent: 'd' }, 30_000);
+  expect(await deniedBy(policyOf([three('["label:team"]')]), log)).toEqual({
+    'default/a': 1,
+    'default/b': 1,
+    'default/c': 0,
+    'default/d': 2,
+  });
+});

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DIMENSIONS, HOUR_MS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
-import { answerOf, anySum, EVER, START_MS, sorted, sumOf } from '../../history/sums.ts';
+import { answerOf, anySum, BY_TEAM, EVER, floodOfTags, START_MS, sorted, sumOf } from '../../history/sums.ts';
 
 it('with room, each hour and combination of names has one row with its sum', () => {
   fc.assert(
@@ -16,12 +16,12 @@ it('with room, each hour and combination of names has one row with its sum', () 
   );
 });
 
-it('without room no amount is lost, nor moved to another hour or namespace', () => {
+it('without room no amount is lost, nor moved to another hour, namespace or label', () => {
   fc.assert(
     fc.property(fc.array(anySum, { minLength: 30, maxLength: 200 }), (all) => {
       const sums = new HourSums(4);
       for (const sum of all) sums.add(sum);
-      const query = { ...EVER, by: ['hourMs', 'namespace'] } as const;
+      const query = { ...EVER, by: ['hourMs', 'namespace', 'labels'] } as const;
       const [rows, expected] = [sums.take(), answerOf(all, query)];
       expect(sorted(answerOf(rows, query))).toEqual(sorted(expected));
       expect(rows.length).toBeLessThanOrEqual(8 + expected.length);
@@ -37,6 +37,14 @@ it('a flood of invented sessions loses the sessions, but no row its agent, user 
   expect(rows).toHaveLength(102);
   expect(rows.at(-1)).toEqual(sumOf({ agent: 'late', user: 'sre', session: OTHERS }));
   expect(sumAmounts(rows).calls).toBe(10_001);
+});
+
+it('a flood of invented tags loses the tags, but no row its team or user', () => {
+  const [sums, flood] = [new HourSums(100), floodOfTags(10_000)];
+  for (const sum of flood) sums.add(sum);
+  const [rows, query] = [sums.take(), { ...BY_TEAM, by: [...BY_TEAM.by, 'user'] } as const];
+  expect(rows.length).toBeLessThanOrEqual(200);
+  expect(sorted(answerOf(rows, query))).toEqual(sorted(answerOf(flood, query)));
 });
 
 it('a call counts in the hour in which it happens, also right after one like it', () => {

@@ -301,3 +301,13 @@ it('amounts and times read as people write them', () => {
   );
   expect(times).toEqual(['20:00', '20:00 on 15 Dec', '20:00 on 3 Jan 2027']);
 });
+
+it("a denial under a limit per team shows that team's amount, not that of the fullest team", () => {
+  const ofTeam = (team: string, quota: string, left: string) =>
+    budgetOf('', left, { key: { 'label:team': team }, quota, burst: quota });
+  const { blocked } = look({
+    limits: [ofTeam('sales', '25.00', '0'), ofTeam('research', '90.00', '0.10')],
+    agents: [agentOf('coder', { decisions: [denialOf({ keys: { 'label:team': 'research' } })] })],
+  });
+  expect(blocked).toMatchObject([{ limit: { key: { 'label:team': 'research' }, quota: 90 * USD } }]);
+});

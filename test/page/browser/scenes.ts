@@ -186,6 +186,9 @@ export function sumOf(
     session: `run-${Math.floor(1e3 + 9e3 * noise(agent))}`,
     tool: 'unknown',
     upstream: 'openai',
+    labels: '',
+    claims: '',
+    tags: '',
   };
 }
 

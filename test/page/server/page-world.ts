@@ -40,6 +40,9 @@ export function sumOf(agent: string, spendMicros: number, atMs = NOW, given: Par
     tool: 'unknown',
     model: 'm',
     upstream: 'u',
+    labels: '',
+    claims: '',
+    tags: '',
   };
   return { ...names, ...NO_AMOUNTS, calls: 1, spendMicros, hourMs: atMs - (atMs % 3_600_000), ...given };
 }

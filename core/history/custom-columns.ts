@@ -1,0 +1,42 @@
+// The values of custom key parts in the usage history. Each kind of part has one column, so that merging a flood of
+// tags leaves labels and claims alone. A column is a JSON object with sorted names, '' for none, or OTHERS.
+
+import { type CustomPart, type CustomValues, UNKNOWN } from '../call/call.ts';
+import { parseCustomValues } from '../call/custom-parts.ts';
+import { parseJsonText } from '../common/json-text.ts';
+import { type CustomColumn, OTHERS } from './hour-sum.ts';
+
+/** The longest text that admin/view-client.ts leaves whole. */
+const MAX_COLUMN = 1_024;
+
+export function columnOf(part: string): CustomColumn {
+  if (part.startsWith('label:')) return 'labels';
+  return part.startsWith('claim:') ? 'claims' : 'tags';
+}
+
+/** Equal values give equal columns. Missing values are left out, and so are the last ones if a column is too long. */
+export function toColumns(values: CustomValues | undefined): Readonly<Record<CustomColumn, string>> {
+  const known = Object.entries(values ?? {}).filter(([, value]) => value !== UNKNOWN);
+  known.sort(([a], [b]) => (a < b ? -1 : 1));
+  const toColumn = (column: CustomColumn): string => {
+    const own = known.filter(([part]) => columnOf(part) === column);
+    for (; own.length > 0; own.pop()) {
+      const text = JSON.stringify(Object.fromEntries(own));
+      if (text.length <= MAX_COLUMN) return text;
+    }
+    return '';
+  };
+  return { labels: toColumn('labels'), claims: toColumn('claims'), tags: toColumn('tags') };
+}
+
+/** The valid values in a column. Undefined if it has none, or was merged. */
+export function parseColumn(text: string): CustomValues | undefined {
+  return text.startsWith('{') && text.length <= MAX_COLUMN
+    ? parseCustomValues(parseJsonText(text))
+    : undefined;
+}
+
+/** The value of a part in its column: UNKNOWN if the calls had none, OTHERS if their values were merged. */
+export function valueIn(text: string, part: CustomPart): string {
+  return text === OTHERS ? OTHERS : (parseColumn(text)?.[part] ?? UNKNOWN);
+}
