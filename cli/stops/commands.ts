@@ -48,8 +48,8 @@ export const stop = adminCommand({
     usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
     description:
       'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
-      'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool and --namespace,\n' +
-      'which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
+      'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' +
+      '--namespace, which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
       'More: docs/guides/stops-and-runaways.md.',
     examples: [
       ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
@@ -62,7 +62,7 @@ export const stop = adminCommand({
     usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
     description:
       'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
-      'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the role admin in the\n' +
+      'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. It needs the role admin in the\n' +
       'namespace; -A and --everything need cluster-wide rights. More: docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],

@@ -5,7 +5,8 @@ import { findOddity, toBareText } from '../../core/common/plain-text.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
 import { MAX_REASON_LENGTH, type Stop, type StopTarget, TARGET_PARTS } from '../../core/policy/stop-rule.ts';
 import { RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
-import { NAME, name } from '../../runtime/name-parsers.ts';
+import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
+import { NAME, name, pairs } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
@@ -21,6 +22,11 @@ export const TARGET_FLAGS = {
   user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
   tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls of this tool, wherever it runs.' },
+  key: {
+    flag: '--key',
+    parser: pairs('PART=GLOB', 'label:team=research'),
+    doc: 'Calls with this value of label:NAME, claim:NAME or tag:NAME. Repeatable.',
+  },
   runaway: {
     flag: '--runaway',
     parser: string('ID'),
@@ -64,10 +70,26 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readon
   if (!flags.everything && named.length === 0)
     throw new Problem(
       'INVALID',
-      'missing target: give --agent, --user, --session, --tool or --namespace, or --everything',
+      'missing target: give --agent, --user, --session, --tool, --key or --namespace, or --everything',
     );
-  for (const part of named) checkGlob(part, flags[part] ?? '');
-  return Object.fromEntries(named.map((part) => [part, flags[part]]));
+  const texts = named.map((part) => [
+    part,
+    part === 'key' ? readKey(flags.key) : readGlob(part, flags[part]),
+  ]);
+  return Object.fromEntries(texts);
+}
+
+/** Sorted, so that the order of the flags makes no other stop. */
+function readKey(globs: Iterable<readonly [string, string]> = []): string {
+  const key = Array.from(globs, (pair) => pair.join('='))
+    .sort()
+    .join();
+  if (parseKeyGlobs(key) === undefined || key.length > MAX_ID_LENGTH)
+    throw new Problem(
+      'INVALID',
+      `--key "${key}" is not valid: write label:NAME=GLOB, claim:NAME=GLOB or, in lower case, tag:NAME=GLOB, with at most ${MAX_ID_LENGTH} characters in all`,
+    );
+  return key;
 }
 
 /**
@@ -84,7 +106,7 @@ export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
 }
 
 /** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */
-function checkGlob(part: string, glob: string): void {
+function readGlob(part: string, glob = ''): string {
   if (glob.length > MAX_ID_LENGTH)
     throw new Problem('INVALID', `--${part} has more than ${MAX_ID_LENGTH} characters`);
   if (glob.includes(','))
@@ -102,6 +124,7 @@ function checkGlob(part: string, glob: string): void {
       'INVALID',
       `--agent "${glob}" can match no agent: names have ${name().hint}. flyball top shows them`,
     );
+  return glob;
 }
 
 /** Throws a Problem (INVALID) for an end that is not in the future, and for a reason that is too long. */

@@ -21,7 +21,7 @@ export function toPayerCall(
   rules: readonly LimitRule[],
   charged: ReadonlySet<string>,
 ): Call {
-  const paid = { ...call, ...identity, agentAlias: identity.agentAlias };
+  const paid = { ...call, ...identity, agentAlias: identity.agentAlias, keys: identity.keys };
   const selectsPayer = (rule: LimitRule): boolean =>
     policies?.includes(policyLabel(policyOf(rule))) ?? rule.isDelegated !== true;
   const payerRules = rules.filter(

@@ -79,8 +79,8 @@ export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'to
 }
 
 /** Whether a target stops every call of the agents that it names. */
-export function isWhole({ user, session, tool, runaway }: StopTarget): boolean {
-  return (user ?? session ?? tool ?? runaway) === undefined;
+export function isWhole({ user, session, tool, key, runaway }: StopTarget): boolean {
+  return (user ?? session ?? tool ?? key ?? runaway) === undefined;
 }
 
 function findStops({ stops, agents }: CauseInputs, context: ViewerContext): BlockCause[] {

@@ -2,8 +2,11 @@
 
 import type { PolicyName } from '../denial/denial.ts';
 
-/** The parts that a target may name. `runaway` is the id of a detected runaway, not a glob. */
-export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool', 'runaway'] as const;
+/**
+ * The parts that a target may name. `runaway` is the id of a detected runaway, not a glob. `key` has globs for custom
+ * parts (core/stops/key-globs.ts).
+ */
+export const TARGET_PARTS = ['namespace', 'agent', 'user', 'session', 'tool', 'key', 'runaway'] as const;
 
 /** Globs that must all match a call. An empty target matches every call. */
 export type StopTarget = { readonly [Part in (typeof TARGET_PARTS)[number]]?: string | undefined };

@@ -3,6 +3,7 @@
 import { isMap } from '../common/plain-value.ts';
 import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
+import { parseKeyGlobs } from './key-globs.ts';
 
 /** A resume has neither an end nor a reason. */
 export type StopAction = Stop & {
@@ -98,6 +99,8 @@ function toRights(rights: unknown): Pick<StopAction, 'rights'> {
 
 function isTarget(data: unknown): data is StopTarget {
   const isPart = ([name, value]: [string, unknown]): boolean =>
-    TARGET_PARTS.some((part) => part === name) && typeof value === 'string';
+    TARGET_PARTS.some((part) => part === name) &&
+    typeof value === 'string' &&
+    (name !== 'key' || parseKeyGlobs(value) !== undefined);
   return isMap(data) && Object.entries(data).every(isPart);
 }

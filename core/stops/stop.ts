@@ -7,6 +7,7 @@ import type { Denial } from '../denial/denial.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
 import { matchesAgent, matchesGlob } from '../policy/value/glob.ts';
+import { coversKeys } from './key-globs.ts';
 
 /** The matching stop that lasts longest; undefined if none matches. `runaways` are the runaway ids of the call. */
 export function findStop(
@@ -29,18 +30,20 @@ function reaches(target: StopTarget, call: Call): boolean {
   if (covers(target, call)) return true;
   return (
     call.delegation?.payers.some((payer) =>
-      covers(target, { ...call, ...payer, agentAlias: payer.agentAlias }),
+      covers(target, { ...call, ...payer, agentAlias: payer.agentAlias, keys: payer.keys }),
     ) === true
   );
 }
 
-function covers({ namespace, agent, user, session, tool }: StopTarget, call: Call): boolean {
+function covers(target: StopTarget, call: Call): boolean {
+  const { namespace, agent, user, session, tool, key } = target;
   return (
     (namespace === undefined || matchesGlob(namespace, call.tenant)) &&
     (agent === undefined || matchesAgent([agent], call)) &&
     (user === undefined || matchesGlob(user, call.user)) &&
     (session === undefined || matchesGlob(session, call.session)) &&
-    (tool === undefined || matchesTool([tool], call.toolNames))
+    (tool === undefined || matchesTool([tool], call.toolNames)) &&
+    (key === undefined || coversKeys(target, call.keys))
   );
 }
 

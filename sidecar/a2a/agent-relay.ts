@@ -177,8 +177,8 @@ function toDelegation(own: Call, ofMessage: Call): Delegation {
   };
 }
 
-function toPayer({ agent, agentAlias, agentListed, user, userVerified, session, pod }: Call): Payer {
-  return { agent, agentAlias, agentListed, user, userVerified, session, podSession: session === pod };
+function toPayer({ agent, agentAlias, agentListed, user, userVerified, session, keys, pod }: Call): Payer {
+  return { agent, agentAlias, agentListed, user, userVerified, session, keys, podSession: session === pod };
 }
 
 /** The member comes first and all share one header, because readers drop the last members of a long one. */

@@ -9,16 +9,18 @@ import type { PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
+import { keyGlobsOf } from '../../core/stops/key-globs.ts';
 import { denyStopped, findStop } from '../../core/stops/stop.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { createKeyReader, type KeyReader } from '../identity/key-reader.ts';
 
 /** What the policies of one revision say about the agents of this process. */
 export type PlannedPolicies = PolicySet & {
   readonly stops?: readonly Stop[];
   /** True if no policy selects the agents. */
   readonly isUnselected?: boolean;
-  /** The custom parts that the policies name, and the labels that give some their values. Undefined if there are none. */
+  /** The custom parts that the policies name, and the labels that give some their values. */
   readonly custom?: { readonly parts: readonly CustomPart[]; readonly labels: Selectable } | undefined;
   /** Undefined unless a policy detects runaways. */
   readonly anomaly?: AnomalyPlan | undefined;
@@ -77,6 +79,7 @@ export class ActiveRules {
   readonly #listeners: (() => void)[] = [];
   #policies = toActivePolicies({ revision: 0, rules: [], tools: [] });
   #stops: readonly Stop[] = [];
+  #readKeys: KeyReader | undefined;
   #readingFingerprint = '';
   #needsPolicy = false;
 
@@ -91,6 +94,11 @@ export class ActiveRules {
   /** The stops that have not expired. */
   get stops(): readonly Stop[] {
     return this.#stops.length === 0 ? this.#stops : activeAt(this.#stops, this.#clock.wallMs());
+  }
+
+  /** Reads the custom parts that policies and stops name; undefined if they name none. */
+  get readKeys(): KeyReader | undefined {
+    return this.#readKeys;
   }
 
   /** Changes whenever the rules change by which front ends read and rewrite requests: those on tools and models. */
@@ -156,12 +164,14 @@ export class ActiveRules {
   }
 
   #changed(): void {
-    const { stops = [], tools, rules, isUnselected } = this.#policies;
+    const { stops = [], tools, rules, isUnselected, custom } = this.#policies;
     this.#stops = [
       stops,
       ...this.#bySource.values(),
       this.#needsPolicy && isUnselected ? [UNSELECTED] : [],
     ].flat();
+    const ofStops = this.stops.flatMap(({ target }) => keyGlobsOf(target).map(([part]) => part));
+    this.#readKeys = createKeyReader([...(custom?.parts ?? []), ...ofStops], custom?.labels);
     const read = [
       tools,
       rules.filter((rule) => isAboutTools(rule) || rule.cheaperModels !== undefined),

@@ -1,7 +1,8 @@
 // Remembers tool calls that were counted in a model's response, so that they are not counted again when they arrive
 // over HTTP or gRPC.
 
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
+import { type Call, type KeyPart, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
+import { isFixedPart, valueOfPart } from '../../core/call/custom-parts.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';
@@ -25,7 +26,7 @@ type CountedCall = {
   readonly digest: string;
   /** The rules that counted the call, and the caller that they charged. */
   readonly rules: readonly CountingRule[];
-  readonly caller: Pick<Call, 'user' | 'userVerified' | 'session'>;
+  readonly caller: Pick<Call, 'user' | 'userVerified' | 'session' | 'keys'>;
   readonly untilMs: number;
 };
 
@@ -56,7 +57,7 @@ export class CountedCalls {
       name,
       digest: digestArguments(call.args),
       rules,
-      caller: { user: call.user, userVerified: call.userVerified, session: call.session },
+      caller: { user: call.user, userVerified: call.userVerified, session: call.session, keys: call.keys },
       untilMs: this.#clock.nowMs() + MATCH_MS,
     };
     this.#add(counted);
@@ -117,17 +118,20 @@ export class CountedCalls {
 }
 
 /**
- * A rule per user or session has not counted a call that names another user or session than its model call did. A sum
+ * A rule per user, session or custom part has not counted a call that names another one than its model call did. A sum
  * has not counted a call that arrives without arguments, because its amount may differ.
  */
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =
     call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
   const isOtherSession = call.session !== (call.run ?? call.pod) && call.session !== caller.session;
+  const isOther = (part: KeyPart): boolean => {
+    if (isFixedPart(part)) return (part === 'user' && isOtherUser) || (part === 'session' && isOtherSession);
+    const value = valueOfPart(call, part);
+    return value !== UNKNOWN && value !== caller.keys?.[part];
+  };
   return rules
-    .filter(
-      ({ per }) => !(isOtherUser && per.includes('user')) && !(isOtherSession && per.includes('session')),
-    )
+    .filter(({ per }) => !per.some(isOther))
     .filter(({ argument }) => argument === undefined || call.args !== undefined)
     .map(({ id }) => id);
 }

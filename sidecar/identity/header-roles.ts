@@ -2,6 +2,7 @@
 
 import type { Service } from '../protocol/protocol.ts';
 import { IN_BODY } from '../protocol/providers.ts';
+import { TAG_HEADER } from './key-reader.ts';
 import { SUBAGENT_HEADERS } from './subagent-tree.ts';
 
 /**
@@ -62,7 +63,9 @@ export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
   // V8 interns the key of each lookup in a Map, which costs more than comparing the few names of one length.
   const byLength: [string, Role][][] = [];
   for (const each of roles) byLength[each[0].length] = [...(byLength[each[0].length] ?? []), each];
-  return (name) => byLength[name.length]?.find((each) => each[0] === name)?.[1];
+  return (name) =>
+    byLength[name.length]?.find((each) => each[0] === name)?.[1] ??
+    (name[0] === 'f' && name.startsWith(TAG_HEADER) ? 'identity' : undefined);
 }
 
 export const fixedRoleOf = createHeaderRoles([]);

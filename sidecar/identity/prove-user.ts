@@ -1,12 +1,9 @@
 // Verifies the user of a request by its token.
 
-import type { UserTokens } from './user-tokens.ts';
+import type { TokenCheck, UserTokens } from './user-tokens.ts';
 
 /** `unproven`: the request has no token. */
-export type UserProof =
-  | { readonly kind: 'unproven' }
-  | { readonly kind: 'verified'; readonly user: string }
-  | { readonly kind: 'refused'; readonly detail: string };
+export type UserProof = { readonly kind: 'unproven' } | TokenCheck;
 
 const UNPROVEN: UserProof = { kind: 'unproven' };
 const CONTRADICTION: UserProof = {

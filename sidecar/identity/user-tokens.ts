@@ -7,12 +7,14 @@ import { CLEAN_ID } from '../../core/call/call.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { Texts } from './key-reader.ts';
 import { readUserKeys, type UserKeys } from './user-keys.ts';
 
+/** What a token proves. */
+export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; readonly claims: Texts };
+
 /** The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token. */
-export type TokenCheck =
-  | { readonly kind: 'verified'; readonly user: string }
-  | { readonly kind: 'refused'; readonly detail: string };
+export type TokenCheck = VerifiedUser | { readonly kind: 'refused'; readonly detail: string };
 
 export interface UserTokens {
   /** The header that carries a token, in lower case. */
@@ -64,7 +66,7 @@ class VerifiedTokens implements UserTokens {
   readonly #options: JWTVerifyOptions;
   readonly #clock: Clock;
   /** By digest, so that no token stays in memory. */
-  readonly #known = new BoundedMap<Readonly<{ user: string; endsMs: number }>>(MAX_REMEMBERED);
+  readonly #known = new BoundedMap<Readonly<{ verified: VerifiedUser; endsMs: number }>>(MAX_REMEMBERED);
 
   constructor(
     { userTokenHeader, userClaim, userIssuer, userAudience }: TokenSettings,
@@ -89,7 +91,7 @@ class VerifiedTokens implements UserTokens {
     const digest = hash('sha256', token, 'base64');
     const known = this.#known.get(digest);
     if (known === undefined) return this.#verify(token, digest);
-    if (this.#clock.wallMs() < known.endsMs) return { kind: 'verified', user: known.user };
+    if (this.#clock.wallMs() < known.endsMs) return known.verified;
     this.#known.delete(digest);
     return rejected('has expired.');
   }
@@ -102,12 +104,14 @@ class VerifiedTokens implements UserTokens {
     } catch (error) {
       return rejected(this.#reasonOf(error));
     }
-    const user = userIn(result.payload, this.#claim);
+    const claims = textClaimsOf(result.payload);
+    const user = Object.hasOwn(claims, this.#claim) ? claims[this.#claim] : undefined;
     if (user === undefined)
       return rejected(`must have in its claim ${this.#claim} a text of 1 to 256 characters.`);
     const { exp = 0 } = result.payload;
-    this.#known.set(digest, { user, endsMs: exp * 1_000 + CLOCK_SKEW_MS });
-    return { kind: 'verified', user };
+    const verified = { kind: 'verified', user, claims } as const;
+    this.#known.set(digest, { verified, endsMs: exp * 1_000 + CLOCK_SKEW_MS });
+    return verified;
   }
 
   /** Uses only fixed texts, because an error's message may quote the token. */
@@ -146,8 +150,9 @@ function rejected(what: string): TokenCheck {
   return { kind: 'refused', detail: `The user token ${what}` };
 }
 
-/** Undefined for a name that would have to be truncated or cleaned, because it could then equal another user's. */
-function userIn(payload: JWTPayload, claim: string): string | undefined {
-  const user = Object.hasOwn(payload, claim) ? payload[claim] : undefined;
-  return typeof user === 'string' && CLEAN_ID.test(user) ? user : undefined;
+/** Leaves out a text that would have to be truncated or cleaned, because it could then equal another user's. */
+function textClaimsOf(payload: JWTPayload): Texts {
+  const isText = (claim: [string, unknown]): claim is [string, string] =>
+    typeof claim[1] === 'string' && CLEAN_ID.test(claim[1]);
+  return Object.fromEntries(Object.entries(payload).filter(isText));
 }

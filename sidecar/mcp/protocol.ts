@@ -142,12 +142,13 @@ function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolB
   const message = toMessage(head, mcp);
   if (contradictsBody(head.request.fields, mcp)) return { calls: [], message, denial: HEADERS_DIFFER };
   const answer = toLimitsResponse(mcp, () => {
-    const { user, userVerified, session } = head.identify(NO_FACTS);
+    const { user, userVerified, session, keys } = head.identify(NO_FACTS);
     return own.limits({
       agent: head.target.agent,
       verifiedUser: userVerified ? user : undefined,
       user,
       session,
+      keys,
     });
   });
   if (answer !== undefined) return { calls: [], message, answer };

@@ -114,8 +114,16 @@ export async function watchPolicies(
       const stops = planStops(load.policies, agent, revision, reach);
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
+      const custom = { parts: selected.flatMap(({ customParts = [] }) => customParts), labels: agent };
       saved.prepare(planned.rules, before.revision === 0);
-      governor.apply({ ...planned, stops, anomaly, payerPolicies, isUnselected: selected.length === 0 });
+      governor.apply({
+        ...planned,
+        stops,
+        anomaly,
+        payerPolicies,
+        custom,
+        isUnselected: selected.length === 0,
+      });
       targets.edits.take(load, revision);
       logPriorities(log, before.priorities, governor.active.policies.priorities);
       if (revision === before.revision) return logSelection(log, selected);

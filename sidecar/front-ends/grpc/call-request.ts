@@ -20,7 +20,7 @@ import { CallKind, type Call as CallMessage } from '../../../proto/gen/flyball/v
 import type { WatchRequest } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { NAME } from '../../../runtime/name-parsers.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
-import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
+import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
 import type { ViewQuery } from '../../observe/views/limits-view.ts';
 import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
 import type { FieldProblems } from './field-problems.ts';
@@ -67,12 +67,16 @@ type DeclaredCost = {
 
 const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
 
+/** What it takes to parse a call. */
+export type ReadingContext = Pick<GrpcContext, 'workload' | 'governor' | 'roster' | 'prices' | 'tools'>;
+
 /** Parses the call of a request. The result is also `invalid` if `problems` already has entries. */
 export function readCall(
   request: { readonly call?: CallMessage | undefined },
-  { workload, roster, prices, tools }: Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'>,
+  context: ReadingContext,
   problems: FieldProblems,
 ): ReadCall {
+  const { roster, prices, tools } = context;
   const message = request.call;
   if (message === undefined) {
     problems.add('call', 'is missing; say what is to be called');
@@ -85,7 +89,7 @@ export function readCall(
   if (kind === undefined || problems.found.length > 0) return { kind: 'invalid' };
   const agentProblem = agentProblemOf(message.agent, roster);
   if (agentProblem !== undefined) return { kind: 'foreign-agent', problem: agentProblem };
-  const call = toCall(kind, message, workload, said);
+  const call = toCall(kind, message, context, said);
   const tool = kind === 'Tool' ? tools.open(call.upstream, call.tool) : undefined;
   const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
@@ -102,7 +106,13 @@ export function agentProblemOf(agent: string, roster: AgentRoster): string | und
   return agent === '' ? undefined : roster.problemOf(agent);
 }
 
-function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said: DeclaredAmounts): Call {
+function toCall(
+  kind: Call['kind'],
+  message: CallNames,
+  context: ReadingContext,
+  said: DeclaredAmounts,
+): Call {
+  const { workload, governor } = context;
   const tool = cleanId(message.tool);
   const { agent, agentAlias, agentListed } = agentOf(workload, givenText(message.agent));
   const { user, userVerified } = userOf(workload, { said: givenText(message.user) });
@@ -120,6 +130,7 @@ function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said
     model: cleanId(message.model),
     upstream: cleanId(message.upstream),
     pod: workload.pod,
+    keys: governor.active.readKeys?.({ tags: message.tags }),
     method: '',
     path: '',
     inputTokens: said.inputTokens ?? 0,
@@ -130,7 +141,10 @@ function toCall(kind: Call['kind'], message: CallNames, workload: Workload, said
 
 const NO_TOOLS: readonly string[] = [];
 
-type CallNames = Pick<CallMessage, 'agent' | 'user' | 'session' | 'tool' | 'model' | 'upstream' | 'args'>;
+type CallNames = Pick<
+  CallMessage,
+  'agent' | 'user' | 'session' | 'tool' | 'model' | 'upstream' | 'args' | 'tags'
+>;
 
 function checkNames(message: CallMessage, problems: FieldProblems): void {
   if (message.agent !== '' && !NAME.test(message.agent)) problems.add('call.agent', NO_NAME);
@@ -179,11 +193,11 @@ function givenText(text: string): string | undefined {
 const NO_NAME = 'is not a name; send letters, digits, ".", "_" and "-", at most 63';
 
 /** A placeholder call, used to record a request that could not be parsed. */
-export function unreadCall(workload: Workload): Call {
-  return toCall('HTTP', NO_NAMES, workload, NO_AMOUNTS);
+export function unreadCall(context: ReadingContext): Call {
+  return toCall('HTTP', NO_NAMES, context, NO_AMOUNTS);
 }
 
-const NO_NAMES = { agent: '', user: '', session: '', tool: '', model: '', upstream: '' };
+const NO_NAMES = { agent: '', user: '', session: '', tool: '', model: '', upstream: '', tags: {} };
 
 const NO_AMOUNTS: DeclaredAmounts = {
   inputTokens: undefined,

@@ -244,7 +244,7 @@ function denyEarly(
   denial: Denial,
   problems: readonly FieldProblem[] = [],
 ): GrpcDenial {
-  const { decisionId } = deny(context, { call: unreadCall(context.workload), denial });
+  const { decisionId } = deny(context, { call: unreadCall(context), denial });
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 

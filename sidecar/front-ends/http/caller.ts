@@ -13,7 +13,7 @@ import { CLIENT_HEADER, type HeaderRoles } from '../../identity/header-roles.ts'
 import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
 import { proveUser } from '../../identity/prove-user.ts';
 import type { SubagentTree } from '../../identity/subagent-tree.ts';
-import type { UserTokens } from '../../identity/user-tokens.ts';
+import type { UserTokens, VerifiedUser } from '../../identity/user-tokens.ts';
 import type { CallFacts, Service } from '../../protocol/protocol.ts';
 import { sessionOf } from '../../protocol/session.ts';
 import { type OpenClawCall, readOpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
@@ -82,7 +82,7 @@ export class RequestCaller {
   openClaw: OpenClawCall | undefined;
   readonly #context: CallerContext;
   readonly #named: NamedCaller;
-  #verifiedUser: string | undefined;
+  #verified: VerifiedUser | undefined;
   #delegation: Delegation | undefined;
 
   constructor(context: CallerContext, { fields }: Pick<RequestHead, 'fields'>, named: NamedCaller) {
@@ -114,7 +114,7 @@ export class RequestCaller {
       return;
     }
     proveUser(userTokens, single, (proof) => {
-      if (proof.kind === 'verified') this.#verifiedUser = proof.user;
+      if (proof.kind === 'verified') this.#verified = proof;
       const baggage = single.get('baggage');
       if (proof.kind === 'refused') done(identityInvalid(proof.detail));
       else if (baggage === undefined || findDelegation === undefined) done();
@@ -131,7 +131,7 @@ export class RequestCaller {
   namesAt({ sessionNames }: CalledTarget['service']): readonly (string | undefined)[] {
     const headers = this.headers.single;
     const session = sessionOf(sessionNames, headers, undefined);
-    return [this.agent, this.#verifiedUser, headers.get('flyball-user'), session];
+    return [this.agent, this.#verified?.user, headers.get('flyball-user'), session];
   }
 
   /** Looks in the body of a call for a client that its headers do not show. */
@@ -146,14 +146,14 @@ export class RequestCaller {
    */
   identify({ upstream, service, method, path }: CalledTarget, content: RequestContent): Call {
     const { facts, isUnreadable, inputTokens = 0 } = content;
-    const { workload, callers } = this.#context;
+    const { workload, callers, governor } = this.#context;
     const { agent, run } = this.#named;
     const headers = this.headers.single;
     const delegation = this.#delegation;
     const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
     const caller = agentOf(workload, agent);
     const { user, userVerified } = userOf(workload, {
-      verifiedUser: this.#verifiedUser,
+      verifiedUser: this.#verified?.user,
       said: headers.get('flyball-user') ?? facts.user,
     });
     // Not the payer's own session, whose slots the payer may fill with its messages.
@@ -179,6 +179,7 @@ export class RequestCaller {
       model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
       upstream,
       pod: workload.pod,
+      keys: governor.active.readKeys?.({ claims: this.#verified?.claims, headers }),
       method,
       path,
       inputTokens,

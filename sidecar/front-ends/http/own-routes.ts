@@ -43,9 +43,11 @@ export function serveOwnRoute(
   }
   if (isRead && target.path === '/v1/limits') {
     const header = (name: string): string | undefined => fieldText(request.fields, name);
-    proveUser(userTokens, { get: header }, (proof) => {
+    const headers = { get: header };
+    proveUser(userTokens, headers, (proof) => {
+      const claims = proof.kind === 'verified' ? proof.claims : undefined;
       if (proof.kind === 'refused') deny(identityInvalid(proof.detail));
-      else sendJson(response, 200, own.limits(limitsQuery(target, proof, header)));
+      else sendJson(response, 200, own.limits(limitsQuery(target, proof, header), { claims, headers }));
     });
     return;
   }

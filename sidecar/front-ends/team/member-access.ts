@@ -6,6 +6,7 @@ import { CLEAN_ID } from '../../../core/call/call.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { createClock } from '../../../runtime/clock.ts';
+import type { Texts } from '../../identity/key-reader.ts';
 import { parseUserKeys } from '../../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
@@ -13,8 +14,8 @@ import { TOKEN_HEADER } from './hop.ts';
 import type { ServerSettings } from './settings.ts';
 import { type Watching, watchFiles } from './watched-files.ts';
 
-/** `id` is the token's `jti`, or the certificate's serial number. */
-export type Member = { readonly user: string; readonly id: string | undefined };
+/** `id` is the token's `jti`, or the certificate's serial number. A certificate has no claims. */
+export type Member = { readonly user: string; readonly id: string | undefined; readonly claims?: Texts };
 
 export type MemberAccess = {
   /** The member who makes the request, or a sentence on why there is none. Never rejects. */
@@ -61,7 +62,7 @@ async function ofToken(token: string, tokens: UserTokens | undefined): Promise<M
   const check = await tokens?.check(token);
   if (check?.kind !== 'verified') return check?.detail ?? NO_TOKENS;
   const { jti } = mapOf(parseJsonText(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
-  return { user: check.user, id: typeof jti === 'string' ? jti : undefined };
+  return { user: check.user, id: typeof jti === 'string' ? jti : undefined, claims: check.claims };
 }
 
 function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {

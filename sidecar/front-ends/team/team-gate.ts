@@ -180,9 +180,9 @@ export class TeamGate {
     respond(hop, views.usage(user, route.agent, own.length));
   }
 
-  #pass(hop: Hop, { user }: Member): void {
+  #pass(hop: Hop, { user, claims }: Member): void {
     const { request, response } = hop;
-    const pass = this.#parts.passes.issue(user);
+    const pass = this.#parts.passes.issue(user, claims);
     response.once('close', pass.forget);
     const headers = [...toSidecarFields(hop, pass.field[0]), ...pass.field];
     const { method, url: path } = request;

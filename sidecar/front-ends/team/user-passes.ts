@@ -1,6 +1,7 @@
 // How the gate names a verified user to the sidecar in its own process: by a pass in the place of a user token.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
+import type { Texts } from '../../identity/key-reader.ts';
 import type { UserTokens } from '../../identity/user-tokens.ts';
 
 export type UserPass = {
@@ -26,24 +27,26 @@ export class UserPasses {
         return tokens.header;
       },
       check: (token) => {
-        const [secret = '', number, user = ''] = token.split('.', 3);
+        const [secret = '', number, member = ''] = token.split('.', 3);
         const given = Buffer.from(secret);
         if (given.length !== this.#secret.length || !timingSafeEqual(given, this.#secret))
           return tokens.check(token);
         this.#unread.delete(Number(number));
-        return { kind: 'verified', user: Buffer.from(user, 'base64url').toString('utf16le') };
+        // Only `issue` knows the secret.
+        const [user, claims] = JSON.parse(Buffer.from(member, 'base64url').toString()) as [string, Texts];
+        return { kind: 'verified', user, claims };
       },
     };
   }
 
   /** Throws before `extend`. */
-  issue(user: string): UserPass {
+  issue(user: string, claims: Texts = {}): UserPass {
     if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
     const number = ++this.#count;
     this.#unread.add(number);
-    const name = Buffer.from(user, 'utf16le').toString('base64url');
+    const member = Buffer.from(JSON.stringify([user, claims])).toString('base64url');
     return {
-      field: [this.#tokens.header, `${this.#secret}.${number}.${name}`],
+      field: [this.#tokens.header, `${this.#secret}.${number}.${member}`],
       wasRead: () => !this.#unread.has(number),
       forget: () => this.#unread.delete(number),
     };

@@ -1,7 +1,7 @@
 // What an agent may see of its own limits: `GET /v1/limits`.
 
-import { type Call, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
-import { valueOfPart } from '../../../core/call/custom-parts.ts';
+import { type Call, type CustomValues, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
+import { isFixedPart, valueOfPart } from '../../../core/call/custom-parts.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -30,6 +30,8 @@ export type ViewQuery = {
   /** Client-supplied, as is the session. Undefined if not given. */
   readonly user: string | undefined;
   readonly session: string | undefined;
+  /** As its calls would have them. */
+  readonly keys?: CustomValues | undefined;
 };
 
 /** The requester's identity in the form of a call, and the names that it has called. */
@@ -38,8 +40,12 @@ type Requester = { readonly call: Call; readonly names: ReadonlySet<string> };
 /** Buckets shown for each limit. */
 const MAX_KEYS = 100;
 
-/** The key parts that identify the requester. It sees only keys in which these match its own. */
 const IDENTITY_PARTS: ReadonlySet<KeyPart> = new Set(['tenant', 'agent', 'user', 'session', 'pod']);
+
+/** Whether the part identifies the requester. It sees only keys in which these match its own. */
+function isIdentity(part: KeyPart): boolean {
+  return IDENTITY_PARTS.has(part) || !isFixedPart(part);
+}
 
 /**
  * The limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are the
@@ -89,6 +95,7 @@ function toRequesterCall(workload: Workload, query: ViewQuery): Call {
     model: UNKNOWN,
     upstream: UNKNOWN,
     pod: workload.pod,
+    keys: query.keys,
     method: '',
     path: '',
     inputTokens: 0,
@@ -106,7 +113,7 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
   let overflow: Standing | undefined;
   // The key that a call with a client-supplied tool and model would have.
   const requester = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
-  const isNarrower = rule.per.some((part) => !IDENTITY_PARTS.has(part));
+  const isNarrower = rule.per.some((part) => !isIdentity(part));
   // If all parts are identity, the requester has just one key. That avoids scanning up to 100,000 others.
   const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
   for (const entry of entries) {
@@ -120,7 +127,7 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
 /** The status of a key that has no bucket of its own yet. */
 function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): OwnStanding {
   const key = rule.per.map((part) =>
-    overflow !== undefined && !IDENTITY_PARTS.has(part) ? OVERFLOW : valueOfPart(call, part),
+    overflow !== undefined && !isIdentity(part) ? OVERFLOW : valueOfPart(call, part),
   );
   const full = { rule, remaining: rule.shape.capacity, usedPercent: 0, resetMs: 0 };
   return { key, standing: overflow ?? full };
@@ -138,7 +145,7 @@ function isOwn(
   const isShared = !rule.per.includes('agent');
   return rule.per.every((part, i) => {
     const value = entry.key[i] ?? '';
-    return IDENTITY_PARTS.has(part) ? value === valueOfPart(call, part) : !isShared || names.has(value);
+    return isIdentity(part) ? value === valueOfPart(call, part) : !isShared || names.has(value);
   });
 }
 

@@ -6,6 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
 import type { Workload } from '../../identity/identity.ts';
+import type { KeySources } from '../../identity/key-reader.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { LogEntry } from '../records/decision-log.ts';
@@ -65,7 +66,7 @@ export type ViewSources = {
 
 /** The views of one sidecar. */
 export type OwnViews = OwnRoutes & {
-  limits(query: ViewQuery): LimitsView;
+  limits(query: ViewQuery, sources?: KeySources): LimitsView;
   /** The same limits as `limits`, as raw statuses. */
   standings(query: ViewQuery): OwnStanding[];
 };
@@ -77,8 +78,8 @@ const TOP_REUSE_MS = 250;
 export interface OwnRoutes {
   /** The identity of this sidecar, and where it forwards calls. */
   about(agent: string | undefined): unknown;
-  /** The limits of one agent. `user` and `session` narrow to their keys. */
-  limits(query: ViewQuery): unknown;
+  /** The limits of one agent. `user` and `session` narrow to their keys, and so do `sources`. */
+  limits(query: ViewQuery, sources?: KeySources): unknown;
   /** What one agent used. */
   usage(agent: string | undefined): unknown;
   /**
@@ -94,6 +95,10 @@ export function createOwnViews(sources: ViewSources): OwnViews {
   const rowsOf = (agent: string): UsageRow[] => sources.usage().filter((row) => row.agent === agent);
   const namesOf = (agent = workload.agent): ReadonlySet<string> =>
     new Set([UNKNOWN, UNREADABLE_MODEL, ...rowsOf(agent).flatMap((row) => [row.upstream, row.subject])]);
+  const withKeys = (query: ViewQuery, given: KeySources = {}): ViewQuery => ({
+    keys: governor.active.readKeys?.(given),
+    ...query,
+  });
   let top: TopView | undefined;
   return {
     about: (agent = workload.agent): AboutView => ({
@@ -110,8 +115,9 @@ export function createOwnViews(sources: ViewSources): OwnViews {
         service === OTHER_SERVICE ? [] : name,
       ),
     }),
-    limits: (query) => toLimitsView(governor.views, workload, query, namesOf(query.agent)),
-    standings: (query) => ownStandings(governor.views, workload, query, namesOf(query.agent)),
+    limits: (query, given) =>
+      toLimitsView(governor.views, workload, withKeys(query, given), namesOf(query.agent)),
+    standings: (query) => ownStandings(governor.views, workload, withKeys(query), namesOf(query.agent)),
     usage: (agent = workload.agent): UsageView => ({
       agent,
       pod: workload.pod,

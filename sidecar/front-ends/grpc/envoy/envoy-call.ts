@@ -17,9 +17,8 @@ import { CallKind, type Call as CallMessage, CallSchema } from '../../../../prot
 import type { CallSettlement } from '../../../call/allowed-call.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
 import { identityInvalid, malformed } from '../../../call/denials.ts';
-import { readCall } from '../call-request.ts';
+import { type ReadingContext, readCall } from '../call-request.ts';
 import { FieldProblems } from '../field-problems.ts';
-import type { GrpcContext } from '../grpc-context.ts';
 
 const NO_REPORT =
   'The proxy has not promised to report tokens: add a descriptor with the unit total_tokens and 0 hits, and report them when the call ends.';
@@ -40,6 +39,9 @@ type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
 
 const NAME_KEYS = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 
+/** An entry `tag:NAME` has the value of that tag. */
+const TAG = 'tag:';
+
 /** The values of the entry `unit`, which says what the hits of its descriptor count. */
 const HIT_UNITS = [
   'requests',
@@ -57,13 +59,14 @@ type Hits = Partial<Record<(typeof HIT_UNITS)[number], number>>;
 
 type DescribedCall = {
   readonly names: Partial<Record<(typeof NAME_KEYS)[number], string>>;
+  readonly tags: Map<string, string>;
   readonly hits: Hits;
 };
 
 /** Never throws. `request` is undefined if its bytes could not be decoded. */
 export function readEnvoyCall(
   request: RateLimitRequest | undefined,
-  context: Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'>,
+  context: ReadingContext,
 ): EnvoyCall | InvalidCall {
   if (request === undefined) return invalid('the message is not a RateLimitRequest');
   const problems = new FieldProblems();
@@ -129,8 +132,13 @@ function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefi
 }
 
 /** A cost of 0 would pass a limit that is used up. So each amount reserves at least 1, which `use` then refunds. */
-function toCallMessage({ names, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
-  const message = create(CallSchema, { ...names, kind: CallKind.HTTP, estimated: true });
+function toCallMessage({ names, tags, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
+  const message = create(CallSchema, {
+    ...names,
+    tags: Object.fromEntries(tags),
+    kind: CallKind.HTTP,
+    estimated: true,
+  });
   if (names.tool !== undefined) message.kind = CallKind.TOOL;
   else if (names.model !== undefined || usage !== undefined) message.kind = CallKind.LLM;
   message.model ||= UNKNOWN;
@@ -164,10 +172,11 @@ function withRequests(one: CallCost, requests: number): CallCost {
  * the same hits with each of them. What is wrong is added to `problems`.
  */
 function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
-  const described: DescribedCall = { names: {}, hits: {} };
+  const described: DescribedCall = { names: {}, tags: new Map(), hits: {} };
   if (request.descriptors.length === 0) problems.add('descriptors', 'is empty; send at least one');
   for (const descriptor of request.descriptors) {
     addNames(described.names, descriptor, problems);
+    addTags(described.tags, descriptor, problems);
     const given = descriptor.entries.find(({ key }) => key === 'unit')?.value ?? 'requests';
     const unit = HIT_UNITS.find((each) => each === given);
     const amount = problems.amount('hits_addend', hitsOf(descriptor, request)) ?? 0;
@@ -177,12 +186,23 @@ function readDescriptors(request: RateLimitRequest, problems: FieldProblems): De
   return described;
 }
 
+const TWO_VALUES = 'has two values; a request describes one call';
+
 function addNames(names: DescribedCall['names'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
   for (const { key, value } of entries) {
     const name = NAME_KEYS.find((each) => each === key);
     if (name === undefined || value === '') continue;
-    if ((names[name] ?? value) !== value) problems.add(name, 'has two values; a request describes one call');
+    if ((names[name] ?? value) !== value) problems.add(name, TWO_VALUES);
     names[name] = value;
+  }
+}
+
+function addTags(tags: DescribedCall['tags'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
+  for (const { key, value } of entries) {
+    if (!key.startsWith(TAG) || value === '') continue;
+    const name = key.slice(TAG.length);
+    if ((tags.get(name) ?? value) !== value) problems.add('a tag', TWO_VALUES);
+    tags.set(name, value);
   }
 }
 

@@ -186,7 +186,7 @@ class RateLimitRpc {
   }
 
   #deny(denial: Denial): void {
-    const call = this.#call ?? unreadCall(this.#context.workload);
+    const call = this.#call ?? unreadCall(this.#context);
     this.#sendDenial(deny(this.#context, { call, denial }));
   }
 
