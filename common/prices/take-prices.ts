@@ -1,11 +1,10 @@
 // Takes published prices from a URL or a file, and revises the prices in use by them.
 
 import { createReadStream } from 'node:fs';
-import { Agent as HttpAgent, get as httpGet, type IncomingMessage, type RequestOptions } from 'node:http';
-import { Agent as HttpsAgent, get as httpsGet } from 'node:https';
 import type { PriceChange } from '../../core/prices/list/draft.ts';
 import { BUILT_IN } from '../../core/prices/list/price-list.ts';
 import { type Revision, revisePrices } from '../../core/prices/list/revise.ts';
+import { collect, download } from '../../runtime/download.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { decodeText } from '../../runtime/text-file.ts';
@@ -72,41 +71,13 @@ async function read(
   { env, signal: closed }: TakeOptions,
 ): Promise<{ readonly bytes: Buffer | undefined; readonly etag: string }> {
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(closed ? [closed] : [])]);
-  if (typeof from === 'string') return { bytes: await collect(createReadStream(from, { signal })), etag: '' };
+  if (typeof from === 'string')
+    return { bytes: await collect(createReadStream(from, { signal }), MAX_PRICE_BYTES), etag: '' };
   const headers = { 'user-agent': 'flyball', ...(etag !== '' && { 'if-none-match': etag }) };
-  const response = await request(from, { headers, signal }, env, MAX_REDIRECTS);
+  const response = await download(from, { headers, signal }, env, MAX_REDIRECTS);
   if (response.statusCode === 200)
-    return { bytes: await collect(response), etag: response.headers.etag ?? '' };
+    return { bytes: await collect(response, MAX_PRICE_BYTES), etag: response.headers.etag ?? '' };
   response.destroy();
   if (response.statusCode === 304 && etag !== '') return { bytes: undefined, etag };
   throw new Error(`its status is ${response.statusCode}`);
-}
-
-/** Follows so many redirects, but none from https to http. Not `fetch`, which takes a sidecar's memory. */
-async function request(
-  url: URL,
-  options: RequestOptions,
-  env: NodeJS.ProcessEnv,
-  redirects: number,
-): Promise<IncomingMessage> {
-  const [get, Agent] = url.protocol === 'https:' ? [httpsGet, HttpsAgent] : [httpGet, HttpAgent];
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(url, { ...options, agent: new Agent({ proxyEnv: env }) }, resolve).on('error', reject);
-  });
-  const { location } = response.headers;
-  const next = location === undefined || response.statusCode === 200 ? null : URL.parse(location, url);
-  if (next === null || redirects === 0 || !['https:', url.protocol].includes(next.protocol)) return response;
-  response.destroy();
-  return request(next, options, env, redirects - 1);
-}
-
-async function collect(stream: AsyncIterable<Buffer>): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of stream) {
-    length += chunk.length;
-    if (length > MAX_PRICE_BYTES) throw new Error(`it is larger than ${MAX_PRICE_BYTES / 2 ** 20} MiB`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
 }

@@ -92,6 +92,9 @@ sidecar:
   withoutPolicy: allow
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
   userKeys: ''
+  # Or the https URL of the identity provider's key set, which each sidecar fetches. It needs userAudience. Sidecars of
+  # earlier versions use userKeys instead.
+  userKeysUrl: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
   # Audience (aud) that user tokens must have; by default any.

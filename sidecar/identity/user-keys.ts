@@ -3,7 +3,9 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 // A maintained library, because home-made verifiers often trust what a token says about its own algorithm.
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
-import { isMap } from '../../core/common/plain-value.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
+import { isLoopback } from '../../runtime/loopback.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { jsonHint } from '../../runtime/syntax-hint.ts';
@@ -35,6 +37,46 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
     throw new Problem('INVALID', `the user keys ${file} cannot be read`, error);
   });
   return parseUserKeys(text, file);
+}
+
+/**
+ * The URL of an identity provider's keys. `names` are those of the two settings. Throws a Problem (INVALID) if others
+ * could replace the keys on their way, or without an audience: the provider signs tokens for other programs too.
+ */
+export function toKeysUrl(text: string, audience: string | undefined, names: readonly [string, string]): URL {
+  const url = URL.parse(text);
+  const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|]$/g, ''));
+  if (url === null || !(url.protocol === 'https:' || isLocal))
+    throw new Problem('INVALID', `${names[0]}: write an https URL; http is accepted only for loopback`);
+  if (audience === undefined)
+    throw new Problem(
+      'INVALID',
+      `${names[0]}: the provider signs tokens for other programs too; give ${names[1]}`,
+    );
+  return url;
+}
+
+/** The URL in `--user-keys`; undefined if it names a file. Throws like `toKeysUrl`. */
+export function ownKeysUrl(
+  settings: Readonly<Record<'userKeys' | 'userAudience', string | undefined>>,
+): URL | undefined {
+  const { userKeys = '', userAudience } = settings;
+  return /^https?:\/\//i.test(userKeys)
+    ? toKeysUrl(userKeys, userAudience, ['--user-keys', '--user-audience'])
+    : undefined;
+}
+
+/** Like `parseUserKeys`, but skips unusable keys beside usable ones (RFC 7517, 5): nobody here can remove them. */
+export function parsePublishedKeys(text: string, source: string): UserKeys {
+  const usable = listOf(mapOf(parseJsonText(text)).keys).filter((key) => {
+    try {
+      checkWebKey(key, source, 0);
+      return true;
+    } catch {
+      return false;
+    }
+  });
+  return parseUserKeys(usable.length === 0 ? text : JSON.stringify({ keys: usable }), source);
 }
 
 /** Like `readUserKeys`, for the text of such a file. `file` names its origin in error messages. */

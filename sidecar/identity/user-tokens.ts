@@ -5,6 +5,7 @@ import { hash } from 'node:crypto';
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { CLEAN_ID } from '../../core/call/call.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Texts } from './key-reader.ts';
@@ -13,8 +14,13 @@ import { readUserKeys, type UserKeys } from './user-keys.ts';
 /** What a token proves. */
 export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; readonly claims: Texts };
 
-/** The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token. */
-export type TokenCheck = VerifiedUser | { readonly kind: 'refused'; readonly detail: string };
+/**
+ * The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token.
+ * `lacksKey`: other keys might verify it.
+ */
+export type TokenCheck =
+  | VerifiedUser
+  | { readonly kind: 'refused'; readonly detail: string; readonly lacksKey?: true };
 
 export interface UserTokens {
   /** The header that carries a token, in lower case. */
@@ -23,7 +29,7 @@ export interface UserTokens {
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
 
-type TokenSettings = {
+export type TokenSettings = {
   readonly userTokenHeader: string;
   readonly userClaim: string;
   readonly userIssuer: string | undefined;
@@ -39,6 +45,18 @@ const MAX_TOKEN_LENGTH = 8_192;
 
 /** The size of the cache of verified tokens. The oldest entry is evicted first. */
 const MAX_REMEMBERED = 1_000;
+
+/** For every token, until the keys at a URL have been fetched once. */
+export const NO_KEYS: TokenCheck = {
+  kind: 'refused',
+  detail: 'The user token cannot be verified: the keys of the identity provider could not be fetched yet.',
+  lacksKey: true,
+};
+
+const OF_OTHER_KEY: readonly unknown[] = [
+  'ERR_JWKS_NO_MATCHING_KEY',
+  'ERR_JWS_SIGNATURE_VERIFICATION_FAILED',
+];
 
 /** Reads the keys. Throws a Problem (INVALID) that says what is wrong with them. */
 export async function openUserTokens(settings: UserSettings, clock: Clock): Promise<UserTokens> {
@@ -102,7 +120,10 @@ class VerifiedTokens implements UserTokens {
       const currentDate = new Date(this.#clock.wallMs());
       result = await this.#keys.verify(token, { ...this.#options, currentDate });
     } catch (error) {
-      return rejected(this.#reasonOf(error));
+      return {
+        ...rejected(this.#reasonOf(error)),
+        ...(OF_OTHER_KEY.includes(mapOf(error).code) && { lacksKey: true }),
+      };
     }
     const claims = textClaimsOf(result.payload);
     const user = Object.hasOwn(claims, this.#claim) ? claims[this.#claim] : undefined;

@@ -7,8 +7,15 @@ import type { PriceTable } from '../../core/prices/price-table.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
-import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
+import type { ProviderContext } from '../identity/provider-tokens.ts';
+import { ownKeysUrl, parseUserKeys, toKeysUrl, type UserKeys } from '../identity/user-keys.ts';
+import {
+  createUserTokens,
+  NO_KEYS,
+  openUserTokens,
+  type TokenSettings,
+  type UserTokens,
+} from '../identity/user-tokens.ts';
 import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
 import { parsePrices } from '../protocol/meter/price-file.ts';
 import type { Prices } from '../protocol/meter/prices.ts';
@@ -27,11 +34,13 @@ const withoutPolicy = {
 const TEXT_SETTINGS = { withoutPolicy, unpricedModels, userTokenHeader, userClaim, userIssuer, userAudience };
 
 /** The settings by their names under `sidecar` in the chart's values. For a file setting, the file's text is sent. */
-export const CLUSTER_SETTINGS = { prices, userKeys, ...TEXT_SETTINGS };
+export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TEXT_SETTINGS };
 
 type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
+  /** It wins. It is a value of its own, because earlier versions would refuse all settings for a URL in `userKeys`. */
+  readonly userKeysUrl: URL | undefined;
 };
 
 /**
@@ -45,9 +54,9 @@ export function parseClusterSettings(json: string): ClusterSettings {
   );
   const read = readSettings(TEXT_SETTINGS, { flag, env: new Map() });
   if (read.kind === 'invalid') throw new Problem('INVALID', read.problems.map(toValueName).join('; '));
-  const [table, keys] = [given.get('prices'), given.get('userKeys')];
+  const [table, keys, url] = [given.get('prices'), given.get('userKeys'), given.get('userKeysUrl')];
   const needsKeys = Object.keys(TEXT_SETTINGS).find((name) => name.startsWith('user') && given.has(name));
-  if (keys === undefined && needsKeys !== undefined)
+  if ((keys ?? url) === undefined && needsKeys !== undefined)
     throw new Problem(
       'INVALID',
       `sidecar.${needsKeys}: users are verified only with sidecar.userKeys; give it too`,
@@ -56,6 +65,10 @@ export function parseClusterSettings(json: string): ClusterSettings {
     ...read.settings,
     prices: table === undefined ? undefined : parsePrices(table, 'in sidecar.prices'),
     userKeys: keys === undefined ? undefined : parseUserKeys(keys, 'in sidecar.userKeys'),
+    userKeysUrl:
+      url === undefined
+        ? undefined
+        : toKeysUrl(url, read.settings.userAudience, ['sidecar.userKeysUrl', 'sidecar.userAudience']),
   };
 }
 
@@ -103,14 +116,23 @@ export async function watchClusterSettings(
   const { clock } = context;
   const { prices, takeSent } = await openPrices(own, parts, context);
   control?.prices.onChange((update) => takeSent({ update }));
-  const ownTokens = await openUserTokens(own, clock);
+  let following = new AbortController();
+  context.lifecycle.onStop('user keys', () => following.abort(), 0);
+  const follow = (url: URL, settings: TokenSettings): UserTokens =>
+    followProvider(url, settings, { clock, signal: following.signal, log: parts.log });
+  const ownUrl = ownKeysUrl(own);
+  const ownTokens = ownUrl === undefined ? await openUserTokens(own, clock) : follow(ownUrl, own);
   let tokens = ownTokens;
   control?.sent.onChange((text) => {
     const cluster = parseClusterSettings(text);
     context.requirePolicy(cluster.withoutPolicy === 'deny');
     takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
-    const keys = own.userKeys === undefined ? cluster.userKeys : undefined;
-    tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
+    if (own.userKeys !== undefined) return;
+    following.abort();
+    following = new AbortController();
+    const { userKeys: keys, userKeysUrl: url } = cluster;
+    if (url !== undefined) tokens = follow(url, cluster);
+    else tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
   });
   const userTokens: UserTokens = {
     get header() {
@@ -119,4 +141,19 @@ export async function watchClusterSettings(
     check: (token) => tokens.check(token),
   };
   return { prices, userTokens };
+}
+
+/** Its code is loaded only now, so the first tokens wait for that. */
+function followProvider(url: URL, settings: TokenSettings, context: ProviderContext): UserTokens {
+  let tokens: UserTokens | undefined;
+  const loading = import('../identity/provider-tokens.ts').then(
+    ({ ProviderTokens }) => {
+      tokens = new ProviderTokens(url, settings, context);
+    },
+    (error: unknown) => context.log.error('user keys cannot be fetched: restart this process', { error }),
+  );
+  return {
+    header: settings.userTokenHeader,
+    check: (token) => tokens?.check(token) ?? loading.then(() => tokens?.check(token) ?? NO_KEYS),
+  };
 }

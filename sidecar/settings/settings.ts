@@ -145,8 +145,8 @@ export const SIDECAR_SETTINGS = {
   userKeys: {
     flag: '--user-keys',
     env: 'FLYBALL_USER_KEYS',
-    parser: string('FILE'),
-    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or one key or certificate in PEM. Read at startup.',
+    parser: string('FILE|URL'),
+    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or one key or certificate in PEM. A file is read at startup. An https URL is read every five minutes, and needs --user-audience.',
   },
   userTokenHeader: {
     flag: '--user-token-header',

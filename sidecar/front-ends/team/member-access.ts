@@ -7,7 +7,8 @@ import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import type { Texts } from '../../identity/key-reader.ts';
-import { parseUserKeys } from '../../identity/user-keys.ts';
+import { ProviderTokens } from '../../identity/provider-tokens.ts';
+import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { TOKEN_HEADER } from './hop.ts';
@@ -27,19 +28,27 @@ const NO_CREDENTIAL =
   'This team server needs a token or a client certificate: start the agent with flyball run --join URL --token FILE.';
 const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
 
-/** Follows the files of the user keys and of --revoked. Throws a Problem (INVALID) if one cannot be used. */
+/** Follows the user keys and the file of --revoked. Throws a Problem (INVALID) if one cannot be used. */
 export async function openMemberAccess(
   settings: SidecarSettings & ServerSettings,
   watching: Watching,
 ): Promise<MemberAccess> {
   const clock = createClock();
   const { userKeys = '' } = settings;
-  const tokens = await watchFiles(
-    [settings.userKeys],
-    ([text]) =>
-      text === undefined ? undefined : createUserTokens(settings, parseUserKeys(text, userKeys), clock),
-    watching,
-  );
+  const url = ownKeysUrl(settings);
+  // The sidecar fetches them too, and logs the problems.
+  const ignore = (): void => undefined;
+  const fetched = url && {
+    current: new ProviderTokens(url, settings, { ...watching, clock, log: { warn: ignore, error: ignore } }),
+  };
+  const tokens =
+    fetched ??
+    (await watchFiles(
+      [settings.userKeys],
+      ([text]) =>
+        text === undefined ? undefined : createUserTokens(settings, parseUserKeys(text, userKeys), clock),
+      watching,
+    ));
   const revoked = await watchFiles([settings.revoked], ([text = '']) => parseRevoked(text), watching);
   const isRevoked = ({ user, id }: Member): boolean =>
     revoked.current.has(plain(user)) || (id !== undefined && revoked.current.has(plain(id)));

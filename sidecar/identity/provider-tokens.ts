@@ -1,0 +1,108 @@
+// Verifies user tokens with the keys that an identity provider publishes at a URL, and follows their rotation.
+
+import type { Clock } from '../../runtime/clock.ts';
+import { collect, download } from '../../runtime/download.ts';
+import type { Log } from '../../runtime/log.ts';
+import { decodeText } from '../../runtime/text-file.ts';
+import { parsePublishedKeys } from './user-keys.ts';
+import {
+  createUserTokens,
+  NO_KEYS,
+  type TokenCheck,
+  type TokenSettings,
+  type UserTokens,
+} from './user-tokens.ts';
+
+const REFRESH_MS = 300_000;
+/** Anybody can send a token with an unknown key, so such tokens cause at most one request in this time. */
+const COOLDOWN_MS = 30_000;
+const TIMEOUT_MS = 5_000;
+const MAX_BYTES = 2 ** 20;
+
+export type ProviderContext = {
+  readonly clock: Clock;
+  /** Ends the fetching. */
+  readonly signal: AbortSignal;
+  readonly log: Pick<Log, 'warn' | 'error'>;
+};
+
+/** The last good keys stay while the provider fails. Only a token that they cannot verify waits for a request. */
+export class ProviderTokens implements UserTokens {
+  readonly header: string;
+  readonly #url: URL;
+  readonly #settings: TokenSettings;
+  readonly #context: ProviderContext;
+  /** Replaced as a whole, so that no cached token outlasts its key. */
+  #current: { readonly text: string; readonly tokens: UserTokens } | undefined;
+  #fetching: Promise<void> | undefined;
+  #demandedMs = Number.NEGATIVE_INFINITY;
+  #problem: string | undefined;
+
+  constructor(url: URL, settings: TokenSettings, context: ProviderContext) {
+    this.header = settings.userTokenHeader;
+    this.#url = url;
+    this.#settings = settings;
+    this.#context = context;
+    const timer = setInterval(
+      () => (context.signal.aborted ? clearInterval(timer) : this.#refresh()),
+      REFRESH_MS,
+    ).unref();
+    void this.#refresh();
+  }
+
+  check(token: string): TokenCheck | Promise<TokenCheck> {
+    const used = this.#current;
+    const check = used?.tokens.check(token) ?? Promise.resolve(NO_KEYS);
+    if (!(check instanceof Promise)) return check;
+    return check.then(async (first) => {
+      if (first.kind === 'refused' && first.lacksKey) await this.#demand();
+      return this.#current === used ? first : this.check(token);
+    });
+  }
+
+  #demand(): Promise<void> | undefined {
+    const nowMs = this.#context.clock.nowMs();
+    if (this.#fetching !== undefined || nowMs - this.#demandedMs < COOLDOWN_MS) return this.#fetching;
+    this.#demandedMs = nowMs;
+    return this.#refresh();
+  }
+
+  /** Never rejects. */
+  #refresh(): Promise<void> {
+    this.#fetching ??= this.#fetch()
+      .catch((error: Error) => {
+        if (error.message !== this.#problem && !this.#context.signal.aborted)
+          this.#context.log.warn('user keys cannot be fetched: the last ones stay', { problem: error.message });
+        this.#problem = error.message;
+      })
+      .finally(() => {
+        this.#fetching = undefined;
+      });
+    return this.#fetching;
+  }
+
+  async #fetch(): Promise<void> {
+    const { clock, signal } = this.#context;
+    // A query may hold a secret.
+    const source = this.#url.origin + this.#url.pathname;
+    const text = await read(this.#url, signal).catch(({ message }: Error) => {
+      throw new Error(`the user keys ${source} cannot be fetched: ${message}`);
+    });
+    if (text !== this.#current?.text)
+      this.#current = {
+        text,
+        tokens: createUserTokens(this.#settings, parsePublishedKeys(text, source), clock),
+      };
+    this.#problem = undefined;
+  }
+}
+
+async function read(url: URL, closed: AbortSignal): Promise<string> {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), closed]);
+  // Plain HTTP stays on this machine, so it must not go through a proxy.
+  const env = url.protocol === 'https:' ? process.env : {};
+  const response = await download(url, { headers: { 'user-agent': 'flyball' }, signal }, env, 0);
+  if (response.statusCode === 200) return decodeText(await collect(response, MAX_BYTES));
+  response.destroy();
+  throw new Error(`its status is ${response.statusCode}`);
+}
