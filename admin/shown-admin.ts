@@ -32,9 +32,9 @@ export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Sh
   return { ...admin, ...narrowed };
 }
 
-/** Whether a stop of several namespaces applies to a shown one, and names no agent or user, who may be of another. */
+/** Whether a stop of several namespaces applies to a shown one, and names no agent, user or key, which may be another's. */
 function isGeneral({ target }: StopAction, { shown }: Shown): boolean {
-  const { namespace = '*', agent, user, session, runaway } = target;
-  if ((agent ?? user ?? session ?? runaway) !== undefined) return false;
+  const { namespace = '*', agent, user, session, key, runaway } = target;
+  if ((agent ?? user ?? session ?? key ?? runaway) !== undefined) return false;
   return shown === 'all' || [...shown].some((name) => matchesGlob(namespace, name));
 }

@@ -1,9 +1,9 @@
 // The part `key` of a stop's target: globs for the values of custom parts, such as `label:team=research,tag:job=eval-*`.
 
-import { type CustomPart, type CustomValues, UNKNOWN } from '../call/call.ts';
+import type { CustomPart, CustomValues } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
+import { matchesValue } from '../key/overrides.ts';
 import type { StopTarget } from '../policy/stop-rule.ts';
-import { matchesGlob } from '../policy/value/glob.ts';
 
 type KeyGlob = readonly [part: CustomPart, glob: string];
 
@@ -31,6 +31,6 @@ export function keyGlobsOf(target: StopTarget): readonly KeyGlob[] {
 export function coversKeys(target: StopTarget, keys: CustomValues | undefined): boolean {
   return keyGlobsOf(target).every(([part, glob]) => {
     const value = keys?.[part];
-    return value !== undefined && (value === UNKNOWN ? glob === UNKNOWN : matchesGlob(glob, value));
+    return value !== undefined && matchesValue(glob, value);
   });
 }

@@ -72,7 +72,9 @@ export class ProviderTokens implements UserTokens {
     this.#fetching ??= this.#fetch()
       .catch((error: Error) => {
         if (error.message !== this.#problem && !this.#context.signal.aborted)
-          this.#context.log.warn('user keys cannot be fetched: the last ones stay', { problem: error.message });
+          this.#context.log.warn('user keys cannot be fetched: the last ones stay', {
+            problem: error.message,
+          });
         this.#problem = error.message;
       })
       .finally(() => {

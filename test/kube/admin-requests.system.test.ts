@@ -213,6 +213,15 @@ describe('the admin of a namespace', () => {
     await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
   });
 
+  it('stops and resumes a key in its own namespace, and events do not show a claim', async () => {
+    await outputOf('certificate', 'stop --key label:team=research');
+    await outputOf('certificate', 'stop --key claim:email=ann@example.com');
+    for (const key of ['label:team=research', 'claim:email=ann@example.com'])
+      expect(await outputOf('certificate', `resume --key ${key}`)).toContain('is lifted');
+    await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key label:team=research');
+    await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key (hidden)');
+  });
+
   it('neither sees nor changes another namespace', async () => {
     const refusal = 'maria may not list ratelimitpolicies in the namespace "team-b"';
     for (const words of ['stops', 'usage', 'agents', 'resume --agent agent-of-b'])

@@ -79,11 +79,14 @@ function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' 
   return { namespace: namespaceOfBucket(action.bucket), type: 'Normal', reason, message };
 }
 
+/** Claims and tags may name people too. A stop has them in its part `key`. */
+const PERSONAL = /^(?:user|session)$|(?:^|,)(?:claim|tag):/;
+
 function withoutPeople(parts: Readonly<Record<string, string | undefined>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(parts).map(([part, value = '']) => [
       part,
-      part === 'user' || part === 'session' ? '(hidden)' : value,
+      PERSONAL.test(part === 'key' ? value : part) ? '(hidden)' : value,
     ]),
   );
 }

@@ -4,6 +4,7 @@ import { type Call, type CustomValues, type KeyPart, UNKNOWN } from '../../../co
 import { isFixedPart, valueOfPart } from '../../../core/call/custom-parts.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
+import { ruleFor } from '../../../core/key/overrides.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
@@ -129,7 +130,8 @@ function toUnused(rule: LimitRule, call: Call, overflow: Standing | undefined): 
   const key = rule.per.map((part) =>
     overflow !== undefined && !isIdentity(part) ? OVERFLOW : valueOfPart(call, part),
   );
-  const full = { rule, remaining: rule.shape.capacity, usedPercent: 0, resetMs: 0 };
+  const own = ruleFor(rule, key);
+  const full = { rule: own, remaining: own.shape.capacity, usedPercent: 0, resetMs: 0 };
   return { key, standing: overflow ?? full };
 }
 

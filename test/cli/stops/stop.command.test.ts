@@ -55,6 +55,29 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
+it('a stop of a key holds for its calls alone, although no policy names it', async () => {
+  const provider = await createProvider({});
+  onTestFinished(() => provider.close());
+  const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const flags = ['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none', '--label', 'team=research'];
+  const serving = await startServe(flags, env);
+  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  const statusOf = async (job: string) =>
+    (await fetch(`${serving.url}/openai/v1/models`, { headers: { 'flyball-tag-job': job } })).status;
+
+  expect(await type('stop', '--key', 'team=research')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('write label:NAME=GLOB'),
+  });
+  const { out } = await type('stop', '--key', 'tag:job=eval-*', '--key', 'label:team=research');
+  expect(out).toContain("flyball resume --key 'label:team=research,tag:job=eval-*'");
+  await serving.said('is stopped by');
+  expect([await statusOf('eval-1'), await statusOf('other')]).toEqual([403, 200]);
+  expect((await type('resume', '--key', 'label:team=research,tag:job=eval-*')).code).toBe(0);
+  await serving.said('is lifted');
+  expect(await statusOf('eval-1')).toBe(200);
+});
+
 it('a quarantine is listed with its end, and the printed command lifts it', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());

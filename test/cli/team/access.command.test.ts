@@ -7,6 +7,8 @@ import { type RequestOptions, request } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createAuthority } from '../../certificate.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { createIssuer } from '../../sidecar/identity/token-issuer.ts';
+import { serve } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { flyball } from '../flyball.ts';
 import { CHAT, chat, startTeam, statusOf, type Team } from './team.ts';
@@ -34,6 +36,22 @@ function direct(options: RequestOptions): Promise<IncomingMessage> {
 }
 
 describe('a member', () => {
+  it("has the claims of its token, which the provider's URL verifies, and its own tags", async () => {
+    const issuer = createIssuer('one');
+    const keys = await serve((_request, response) => response.end(JSON.stringify({ keys: [issuer.jwk] })));
+    const limit =
+      '{name: own, per: ["claim:team", "tag:job"], unit: Requests, budget: {limit: 1, period: Total}}';
+    const own = await startTeam(policyOf([limit]), ['--user-keys', keys.href, '--user-audience', 'agents']);
+    onTestFinished(own.close);
+    const ask = async (sub: string, claim: string, job: string) => {
+      own.folder.write(sub, await issuer.sign({ sub, team: claim, aud: 'agents' }));
+      const { base } = await own.relay({ token: own.folder.pathOf(sub) });
+      return statusOf(chat(base, { 'flyball-tag-job': job }));
+    };
+    expect([await ask('ann', 'búsqueda', 'a'), await ask('ann', 'búsqueda', 'a')]).toEqual([200, 429]);
+    expect([await ask('ann', 'búsqueda', 'b'), await ask('ann', 'sales', 'a')]).toEqual([200, 200]);
+  });
+
   it('is the user of its token, whatever its headers and bodies say', async () => {
     const [ann, ben] = [await relayOf('ann'), await relayOf('ben')];
     const bensToken = readFileSync(team.folder.pathOf('ben.token'), 'utf8');

@@ -59,8 +59,7 @@ export async function startTeam(
     ...[
       '--policies',
       folder.pathOf('policy.yaml'),
-      '--user-keys',
-      folder.pathOf('keys.pem'),
+      ...(words.includes('--user-keys') ? [] : ['--user-keys', folder.pathOf('keys.pem')]),
       '--page-port',
       'off',
     ],

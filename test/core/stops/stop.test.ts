@@ -33,6 +33,17 @@ describe('a stop', () => {
     expect(findStop([actionOf(target)], CALL, 0) !== undefined).toBe(holds);
   });
 
+  it.each([
+    ['label:team=res*', true],
+    ['label:team=research,tag:job=unknown', true],
+    ['label:team=research,tag:job=*', false],
+    ['label:team=sales', false],
+    ['claim:team=unknown', false],
+  ])('of the key %s holds for a call of research without a tag: %s', (key, holds) => {
+    const call = { ...CALL, keys: { 'label:team': 'research', 'tag:job': 'unknown' } };
+    expect(findStop([actionOf({ key })], call, 0) !== undefined).toBe(holds);
+  });
+
   it('of a tool holds under each of its names', () => {
     const calls = ['Send_Email', 'mcp__mail__send_email', 'send_fax'].map((name) => arriving(name));
     const stops = [actionOf({ tool: 'send_email' })];

@@ -23,6 +23,15 @@ describe('a stored action', () => {
     expect(parseAction({ ...DATA, ...change })).toBeUndefined();
   });
 
+  it.each([
+    '',
+    'team=a',
+    'label:team',
+    'label:team=a,',
+  ])('with the key "%s" is not read, and so stops nobody', (key) => {
+    expect(parseAction({ ...DATA, target: { key } })).toBeUndefined();
+  });
+
   it('is read although its neighbours cannot be, and only from a list', () => {
     expect([[null, DATA, 'stop'], DATA].map(parseActions)).toEqual([[ACT], []]);
   });

@@ -47,6 +47,22 @@ function createRegister(keys = new MemoryKeys(), wallMs = () => 1_000): StopRegi
   return new StopRegister(store, { wallMs });
 }
 
+it('a stop of a label holds at the sidecars that have it', async () => {
+  const replica = await world.start(POLICY);
+  const join = (team: string) =>
+    startControlled([replica.address], {
+      workload: { pod: team },
+      settings: { labels: new Map([['team', team]]) },
+    });
+  const [research, sales] = [await join('research'), await join('sales')];
+  await keeperAt(replica).act(actionOf({ key: 'label:team=research' }));
+  await untilStatus(research, 403);
+  await until(sales.metrics, (text) => text.includes('flyball_stops 1'));
+  expect((await call(sales)).status).toBe(200);
+  await keeperAt(replica).act(actionOf({ key: 'label:team=research' }, { kind: 'resume' }));
+  await untilStatus(research, 200);
+});
+
 it('a stop at one replica holds at every sidecar of its namespace until it is lifted at another', async () => {
   const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });

@@ -275,6 +275,15 @@ describe('on two sidecars with a control plane', () => {
     expect((await chat(researcher.url)).status).toBe(200);
   });
 
+  it("the callee spends from the bucket of the caller's label, which it does not have itself", async () => {
+    const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));
+    await until(
+      async () => (await spendAll(researcher.url, baggage)) + provider.meter.total().calls,
+      (allowed) => allowed >= 5,
+    );
+    expect([await spendAll(planner.url), provider.meter.total().calls]).toEqual([0, 5]);
+  });
+
   it("the caller's strict budget of tokens caps the callee's answers, and is never exceeded", async () => {
     const { planner, researcher, baggage } = await start(
       '{name: tokens, per: [session], unit: TotalTokens, reserve: Strict, budget: {limit: 3000, period: Total}}',

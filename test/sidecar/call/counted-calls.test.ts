@@ -47,6 +47,12 @@ describe('a call that was counted in the answer of a model', () => {
     expect([call, call].map(allows)).toEqual([true, false]);
   });
 
+  it('counts for its own tag too, if its model call had another', () => {
+    const { allows } = afterAsking([{ ...ONE, per: ['tag:job'] }]);
+    const tagged = { ...SAME, keys: { 'tag:job': 'b' } };
+    expect([tagged, tagged].map(allows)).toEqual([true, false]);
+  });
+
   it.each<[string, Call]>([
     ['of another agent', { ...SAME, agent: 'b' }],
     ['of another tool', arriving('send_more', SAME.args)],

@@ -61,7 +61,7 @@ describe('a user token', () => {
     ['for any audience where none is asked for', () => issuer.sign({ iss: 'x', aud: 'y' })],
   ])('proves its user: %s', async (_, token) => {
     const { check } = await open();
-    expect(await check(await token())).toEqual({ kind: 'verified', user: 'alice' });
+    expect(await check(await token())).toMatchObject({ kind: 'verified', user: 'alice' });
   });
 
   it.each<[string, () => string | Promise<string>, string]>([
@@ -119,7 +119,7 @@ describe('a user token', () => {
     const { check } = await open();
     const text = await token();
     const checked = await check(text);
-    expect(checked).toEqual({ kind: 'refused', detail: expect.stringContaining(`The user token ${reason}`) });
+    expect(checked).toMatchObject({ kind: 'refused', detail: expect.stringContaining(`The user token ${reason}`) });
     expect(JSON.stringify(checked)).not.toContain(text.split('.')[1] || 'nothing');
   });
 
@@ -144,7 +144,7 @@ describe('a user token', () => {
     ['claim', { userClaim: 'email' }, {}, { kind: 'refused', detail: 'The user token has no claim email.' }],
   ])('is held to the %s that is asked for', async (_, settings, claims, expected) => {
     const { check } = await open(settingsFor(SET, settings));
-    expect(await check(await issuer.sign(claims))).toEqual(expected);
+    expect(await check(await issuer.sign(claims))).toMatchObject(expected);
   });
 
   it.each([
@@ -152,7 +152,7 @@ describe('a user token', () => {
     ['an RSA key', other.publicKey.export({ type: 'spki', format: 'pem' }).toString(), other],
   ])('is verified with %s in PEM, whatever name it gives its key', async (_, pem, signer) => {
     const { check } = await open(settingsFor(pem));
-    expect(await check(await signer.sign())).toEqual({ kind: 'verified', user: 'alice' });
+    expect(await check(await signer.sign())).toMatchObject({ kind: 'verified', user: 'alice' });
     const wrong = signer === issuer ? other : issuer;
     expect(await check(await wrong.sign())).toMatchObject({
       detail: expect.stringContaining('algorithm that is not accepted'),
@@ -163,7 +163,7 @@ describe('a user token', () => {
   it('is verified with Ed25519', async () => {
     const edwards = createIssuer('e', 'ed25519');
     const { check } = await open(settingsFor({ keys: [edwards.jwk] }));
-    expect(await check(await edwards.sign())).toEqual({ kind: 'verified', user: 'alice' });
+    expect(await check(await edwards.sign())).toMatchObject({ kind: 'verified', user: 'alice' });
   });
 
   it('must name its key where several could have signed it', async () => {
@@ -180,13 +180,13 @@ describe('a user token', () => {
     const token = await issuer.sign({ exp: inSeconds(60) });
     expect(check(token)).toBeInstanceOf(Promise);
     await check(token);
-    expect(check(token)).toEqual({ kind: 'verified', user: 'alice' });
-    expect(check(`Bearer ${token}`)).toEqual({ kind: 'verified', user: 'alice' });
+    expect(check(token)).toMatchObject({ kind: 'verified', user: 'alice' });
+    expect(check(`Bearer ${token}`)).toMatchObject({ kind: 'verified', user: 'alice' });
     clock.advance(89_000);
-    expect(check(token)).toEqual({ kind: 'verified', user: 'alice' });
+    expect(check(token)).toMatchObject({ kind: 'verified', user: 'alice' });
     clock.advance(2_000);
-    expect(check(token)).toEqual({ kind: 'refused', detail: 'The user token has expired.' });
-    expect(await check(token)).toEqual({ kind: 'refused', detail: 'The user token has expired.' });
+    expect(check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
+    expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
   });
 
   it('is remembered among a thousand', async () => {

@@ -173,6 +173,7 @@ it.each([
     { userTokenHeader: 'authorization' },
     'sidecar.userTokenHeader: the value "authorization" is a header that',
   ],
+  [{ userKeysUrl: 'https://id.example/keys' }, 'give sidecar.userAudience'],
   [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
   [{ prices: 1 }, 'not a JSON object of strings'],
 ])('%j is denied by the name of its value', (given, problem) => {

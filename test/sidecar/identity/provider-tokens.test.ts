@@ -1,0 +1,138 @@
+// User keys from the URL of an identity provider, which is a server of the test.
+
+import { generateKeyPairSync } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { LogFields } from '../../../runtime/log.ts';
+import { ProviderTokens } from '../../../sidecar/identity/provider-tokens.ts';
+import { ownKeysUrl } from '../../../sidecar/identity/user-keys.ts';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
+import { call, startControlled } from '../control/controlled.ts';
+import { defaultSettings } from '../defaults.ts';
+import { startWorld } from '../front-ends/grpc/world.ts';
+import { policyOf } from '../governed.ts';
+import { serve } from '../tasks/world.ts';
+import { until } from '../until.ts';
+import { createIssuer, type TokenIssuer } from './token-issuer.ts';
+
+const [first, second, stranger] = [createIssuer('one'), createIssuer('two'), createIssuer('three')];
+const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']);
+
+type Answer = (response: ServerResponse) => void;
+const publishing =
+  (...keys: object[]): Answer =>
+  (response) =>
+    response.end(JSON.stringify({ keys }));
+
+async function startProvider(answer: Answer) {
+  const provider = { answer, requests: 0 };
+  const url = await serve((_request, response) => {
+    provider.requests += 1;
+    provider.answer(response);
+  });
+  return Object.assign(provider, { url: new URL('keys?secret', url) });
+}
+
+async function start(answer: Answer) {
+  const provider = await startProvider(answer);
+  const clock = createFakeClock();
+  const warnings: unknown[] = [];
+  const log = { ...SILENT, warn: (_: string, fields?: LogFields) => void warnings.push(fields?.problem) };
+  const ended = new AbortController();
+  onTestFinished(() => ended.abort());
+  const tokens = new ProviderTokens(provider.url, defaultSettings(), { clock, log, signal: ended.signal });
+  const accepts = async (issuer: TokenIssuer) =>
+    (await tokens.check(await issuer.sign())).kind === 'verified';
+  return { provider, clock, warnings, tokens, accepts };
+}
+
+it('a new key is fetched for its first token, and unknown keys cause one request in 30 seconds', async () => {
+  const { provider, clock, accepts } = await start(publishing(first.jwk));
+  expect([await accepts(first), provider.requests]).toEqual([true, 1]);
+  provider.answer = publishing(first.jwk, second.jwk);
+  expect(await Promise.all([second, second, stranger].map(accepts))).toEqual([true, true, false]);
+  expect([await accepts(stranger), provider.requests]).toEqual([false, 2]);
+  clock.advance(30_000);
+  expect([await accepts(stranger), await accepts(stranger), provider.requests]).toEqual([false, false, 3]);
+});
+
+it('a withdrawn key ends its tokens after five minutes, remembered ones too', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { provider, tokens } = await start(publishing(first.jwk));
+  const token = await first.sign();
+  await tokens.check(token);
+  expect(tokens.check(token)).toMatchObject({ kind: 'verified' });
+  provider.answer = publishing(second.jwk);
+  vi.advanceTimersByTime(300_000);
+  await until(
+    async () => tokens.check(token),
+    ({ kind }) => kind === 'refused',
+  );
+});
+
+it.each<[string, Answer]>([
+  ['its status is 503', (response) => response.writeHead(503).end()],
+  ['its status is 302', (response) => response.writeHead(302, { location: '/keys' }).end()],
+  ['larger than 1 MiB', (response) => response.end(' '.repeat(2 ** 20 + 1))],
+  ['0 PEM blocks', (response) => response.end('<html>')],
+  ['a list of 1 to 100 keys', publishing()],
+  ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
+])('the last keys stay, and one warning says "%s"', async (problem, answer) => {
+  const { provider, clock, warnings, accepts } = await start(publishing(first.jwk));
+  await accepts(first);
+  provider.answer = answer;
+  await accepts(second);
+  clock.advance(30_000);
+  expect([await accepts(second), await accepts(first), provider.requests]).toEqual([false, true, 3]);
+  expect(warnings).toEqual([expect.stringContaining(problem)]);
+  expect(warnings.join()).not.toContain('?secret');
+});
+
+it('tokens are rejected until the provider answers, and a key of another kind does not spoil its set', async () => {
+  const { provider, clock, tokens, accepts } = await start((response) => response.destroy());
+  expect(await tokens.check(await first.sign())).toMatchObject({
+    detail: expect.stringContaining('could not be fetched'),
+  });
+  provider.answer = publishing(generateKeyPairSync('x25519').publicKey.export({ format: 'jwk' }), first.jwk);
+  clock.advance(30_000);
+  expect(await accepts(first)).toBe(true);
+});
+
+it.each([
+  ['http://id.example/keys', 'agents', 'write an https URL'],
+  ['https://', 'agents', 'write an https URL'],
+  ['https://id.example/keys', undefined, 'give --user-audience'],
+])('--user-keys %s for the audience %s is refused', (userKeys, userAudience, fix) => {
+  expect(() => ownKeysUrl({ userKeys, userAudience })).toThrow(fix);
+});
+
+it('a sidecar takes the URL from its flag, or from the control plane, where it wins over fixed keys', async () => {
+  const { url } = await startProvider(publishing(first.jwk));
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const sent = {
+    userKeysUrl: url.href,
+    userKeys: JSON.stringify({ keys: [second.jwk] }),
+    userAudience: 'agents',
+  };
+  const replica = await world.start(POLICIES, { settings: { sidecarSettings: JSON.stringify(sent) } });
+  for (const sidecar of [
+    await startWorld(POLICIES, { settings: { userKeys: url.href, userAudience: 'agents' } }),
+    await startControlled([replica.address]),
+  ]) {
+    await until(
+      () => call(sidecar),
+      ({ status }) => status === 200,
+    );
+    const statusOf = async (issuer: TokenIssuer, aud: string) =>
+      (await call(sidecar, { 'flyball-user-token': await issuer.sign({ aud }) })).status;
+    expect([
+      await statusOf(first, 'agents'),
+      await statusOf(first, 'mail'),
+      await statusOf(second, 'agents'),
+    ]).toEqual([200, 401, 401]);
+  }
+});
