@@ -10,6 +10,13 @@
  *
  * Left out, and covered by ask.pml: that overtaken messages are ignored, and that a new owner learns the calls of the
  * others. Also left out: an owner of an earlier version that stops waiting for the sidecar. That can exceed the limit.
+ *
+ * With BUDGET, the same totals lease chunks of a budget: core/lease/owner/chunk-ledger.ts and chunk-holder.ts. The owner
+ * is the hub, a cluster takes the sidecar's place, and `others` are the other clusters. A call keeps its unit. Checked:
+ * at most MAX units are spent in each of two periods, which end at different times for the hub and the cluster.
+ *
+ * Left out with BUDGET: refunds, overrides and the sizes of chunks. The hub tells only what it has saved, so its crash
+ * is a lost report. Either end may lose its store, but not both: that can exceed the budget.
  */
 
 /* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
@@ -24,7 +31,22 @@
 #define RETURNS_RUNNING 6   /* the sidecar returns slots on which calls still run */
 #define OLD_ANSWER 7        /* the sidecar applies an answer of an earlier owner */
 #define KEPT_AT_OLD_OWNER 8 /* the sidecar keeps its idle slots under an owner that leases none */
+#define SPENT_UNSAVED 9     /* the cluster spends a unit before that is saved */
+#define RETURN_UNSAVED 10   /* the cluster reports a return before that is saved */
+#define SAME_HOLDER 11      /* a restored cluster keeps its holder id */
+#define NO_BEFORE 12        /* a new holder does not count earlier leases as used */
+#define NO_WAIT 13          /* a restored hub leases before the cluster has reported */
+#define OLD_HUB 14          /* the cluster applies an answer from before the hub's restore */
+#define BEHIND_COUNTS 15    /* a chunk of an earlier period ends the hub's wait */
+#define AHEAD_COUNTS 16     /* an empty chunk of a later period ends the hub's wait */
+#define NO_CARRY 17         /* a new period sets nothing aside for the shares of the cluster's sidecars */
+#define OVER_MOST 18        /* the cluster leases its sidecars more than `most` */
+#define NO_DEBT 19          /* the hub does not charge the shares that the cluster has carried over */
+#define CARRY_FORGIVEN 20   /* a new holder frees what was set aside for those shares */
 
+#ifndef BUDGET
+#define BUDGET (FAULT >= SPENT_UNSAVED)
+#endif
 #ifndef MAX
 #define MAX 3
 #endif
@@ -69,6 +91,8 @@ byte share, running;
 
 byte reportEpoch, reportGot, reportGaveBack;
 byte answerEpoch, answerLeased, answerShare;
+
+#if !BUDGET
 
 inline check() {
   assert(running + others <= MAX)
@@ -168,3 +192,168 @@ active proctype Owner() {
   :: d_step { epoch < EPOCHS -> takeOver(1) }
   od
 }
+
+#else
+
+/* ---- Chunks of a budget ---- */
+
+byte spent[2]; /* by period */
+bit hasLostStore;
+
+bit hubPeriod, isAwaited;
+byte holderAtHub, leasedBefore, mostAtHub;
+
+bit period;
+byte holder = 1;
+byte used, most; /* `used` includes `share`, which its sidecars hold */
+byte storedGot, storedGaveBack, storedUsed, storedMost;
+
+bit reportPeriod, answerPeriod;
+byte reportHolder, reportDebt, reportMost;
+byte answerHolder, answerReturned, answerBefore, answerMost;
+
+inline spend(when) {
+  spent[when]++;
+  assert(spent[when] <= MAX)
+}
+
+inline save() {
+  storedGot = got;
+  storedGaveBack = gaveBack;
+  storedUsed = used;
+  storedMost = most
+}
+
+/* Sidecars keep their shares, so a new chunk begins in debt. */
+inline openChunk() {
+  got = 0;
+  gaveBack = 0;
+  most = 0;
+  used = share;
+  save()
+}
+
+inline dropAccount() {
+  hasAccount = 0;
+  leased = 0;
+  returned = 0;
+  leasedBefore = 0;
+  mostAtHub = 0
+}
+
+active proctype Cluster() {
+  do
+  :: d_step {
+      used < HELD ->
+      used++;
+      if :: FAULT != SPENT_UNSAVED -> save() :: else fi;
+      printf("cluster: spends a unit\n");
+      spend(period)
+    }
+  :: d_step {
+      used < HELD && (share < most || FAULT == OVER_MOST) ->
+      used++;
+      share++;
+      save();
+      printf("cluster: leases a unit to a sidecar\n")
+    }
+  :: d_step { share > 0 -> share--; printf("sidecar: spends a unit\n"); spend(period) }
+  :: d_step { share > 0 -> share--; used--; printf("sidecar: returns a unit\n") }
+  :: d_step { used < HELD -> gaveBack++; printf("cluster: returns a unit\n") }
+  :: d_step {
+      if :: FAULT != RETURN_UNSAVED -> save() :: else fi;
+      reportEpoch = adopted;
+      reportPeriod = period;
+      reportHolder = holder;
+      reportGot = got;
+      reportGaveBack = gaveBack;
+      reportDebt = MOST(used, HELD) - HELD;
+      reportMost = most;
+      printf("cluster: reports to hub %d that it holds %d and owes %d\n", adopted, HELD, reportDebt)
+    }
+  :: d_step {
+      answerHolder == holder && answerPeriod == period && (answerEpoch == adopted || FAULT == OLD_HUB) ->
+      used = (answerBefore > got && FAULT != NO_BEFORE -> MOST(used, answerBefore - answerReturned) : used);
+      got = MOST(got, answerLeased);
+      gaveBack = MOST(gaveBack, answerReturned);
+      most = MOST(most, answerMost);
+      printf("cluster: takes an answer of hub %d, holds %d and has used %d\n", answerEpoch, HELD, used)
+    }
+  :: d_step { adopted < epoch -> adopted = epoch; printf("cluster: adopts hub %d\n", epoch) }
+  :: d_step {
+      got = storedGot;
+      gaveBack = storedGaveBack;
+      used = storedUsed;
+      most = storedMost;
+      printf("cluster: another owner takes over\n")
+    }
+  :: d_step {
+      !hasLostStore ->
+      hasLostStore = 1;
+      holder = holder + (FAULT != SAME_HOLDER);
+      openChunk();
+      printf("cluster: loses its store\n")
+    }
+  :: d_step { period == 0 -> period = 1; openChunk(); printf("cluster: the period ends\n") }
+  od
+}
+
+#define MAY_LEASE (FREE > 0 && (!isAwaited || FAULT == NO_WAIT))
+
+active proctype Hub() {
+  do
+  :: d_step { MAY_LEASE -> others++; printf("others: draw and spend a unit\n"); spend(hubPeriod) }
+  :: d_step {
+      reportHolder > 0 && reportPeriod == hubPeriod ->
+      leased = leased + (reportHolder == holderAtHub || FAULT == CARRY_FORGIVEN -> 0 : aside);
+      leasedBefore = (reportHolder == holderAtHub -> leasedBefore : leased);
+      holderAtHub = reportHolder;
+      hasAccount = 1;
+      leased = MOST(leased, reportGot + (FAULT == NO_DEBT -> 0 : reportDebt));
+      returned = MOST(returned, reportGaveBack);
+      mostAtHub = MOST(mostAtHub, reportMost);
+      aside = 0;
+      isAwaited = isAwaited && reportEpoch != epoch;
+      printf("hub: takes a report, and counts %d\n", CHARGED)
+    }
+  :: d_step {
+      isAwaited && reportEpoch == epoch && reportPeriod != hubPeriod ->
+      isAwaited = reportGot + reportDebt + reportMost > 0 && FAULT != BEHIND_COUNTS ||
+        reportPeriod > hubPeriod && FAULT != AHEAD_COUNTS;
+      printf("hub: refuses a report of another period\n")
+    }
+  :: d_step { hasAccount && MAY_LEASE && leased < LEASES -> leased++; printf("hub: leases a unit\n") }
+  :: d_step { hasAccount && hubPeriod == 0 && mostAtHub == 0 -> mostAtHub = 1; printf("hub: allows a share\n") }
+  :: d_step {
+      hasAccount ->
+      answerEpoch = epoch;
+      answerPeriod = hubPeriod;
+      answerHolder = holderAtHub;
+      answerLeased = leased;
+      answerReturned = returned;
+      answerBefore = leasedBefore;
+      answerMost = mostAtHub;
+      printf("hub: answers\n")
+    }
+  :: d_step {
+      !hasLostStore ->
+      hasLostStore = 1;
+      epoch++;
+      isAwaited = 1;
+      aside = 0;
+      holderAtHub = 0;
+      dropAccount();
+      printf("hub: loses its store, and the others report\n")
+    }
+  :: d_step {
+      hubPeriod == 0 ->
+      hubPeriod = 1;
+      others = 0;
+      aside = (FAULT == NO_CARRY -> 0 : mostAtHub);
+      dropAccount();
+      printf("hub: the period ends, and it sets %d aside\n", aside)
+    }
+  od
+}
+
+#endif

@@ -6,7 +6,7 @@ import { isMap } from '../common/plain-value.ts';
 
 /** A chunk at its cluster, which may spend `leasedTotal - returned` units in the period. Both totals only rise. */
 export type Chunk = {
-  /** New for each chunk. So the hub notices a cluster that has lost its record, and two with one name. */
+  /** New for each record. So the hub notices a cluster that has lost its record, and two with one name. */
   readonly holder: string;
   /** By the wall clock; MAX_SAFE_INTEGER for a budget that never resets. */
   readonly periodEndMs: number;

@@ -1,17 +1,13 @@
 // A hub that is new or restored may have forgotten leases. So it waits until every cluster has listed its chunks.
 // Invariant: a cluster is awaited for a rule until one session has shown all its chunks of that rule, none refused.
 
-import { type Awaited, type ChunkReport, type ChunkRole, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
-
-/** A cluster lists its chunks again this long after a refusal. Clocks or policies may agree by then. */
-const RELIST_MS = 30_000;
+import { type Awaited, type ChunkRole, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
 
 const EVERY_RULE = '';
 
 /** What one cluster has reported in one session. */
 type Listing = {
   readonly session: string;
-  /** The rules of refused chunks that have units. */
   readonly refused: Set<string>;
   isComplete: boolean;
   endMs: number;
@@ -41,12 +37,11 @@ export class AwaitedClusters {
     return this.#list.some(([, id]) => id === EVERY_RULE || id === ruleId);
   }
 
-  /** Records that the hub has not counted this report. */
-  refused(cluster: string, { name, leasedTotal, debt, most }: ChunkReport, nowMs: number): void {
+  /** The hub has not counted a report, which may hide use of `ruleId`. The cluster lists again from `relistMs` on. */
+  refused(cluster: string, ruleId: string | undefined, relistMs: number): void {
     const listing = this.#listingOf(cluster);
-    listing.endMs = Math.min(listing.endMs, nowMs + RELIST_MS);
-    if (leasedTotal + debt + most > 0)
-      listing.refused.add(listing.refused.size < MOST_CHUNKS ? name.ruleId : EVERY_RULE);
+    listing.endMs = Math.min(listing.endMs, relistMs);
+    if (ruleId !== undefined) listing.refused.add(listing.refused.size < MOST_CHUNKS ? ruleId : EVERY_RULE);
   }
 
   /**

@@ -9,6 +9,7 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { ChunkAccount } from '../../bucket/chunk.ts';
+import { periodAt } from '../../common/calendar.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
 import type { BucketName, DurableUse } from '../../key/durable-use.ts';
@@ -33,8 +34,13 @@ const RECALL_MS = 3_000;
 /** No call waits for the units of a cluster that has been silent for this long. */
 const SILENT_MS = 10_000;
 
+/** A cluster lists its chunks again this long after a refusal. Clocks or policies may agree by then. */
+const RELIST_MS = 10_000;
+
 const NO_TOTALS = { leasedTotal: 0, returned: 0, leasedBefore: 0, most: 0 };
 const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'leasedBefore', 'most'] as const;
+
+type Totals = Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>;
 
 /** An answer. It is sent once the bucket's record has `account` for its cluster. */
 type Promised = {
@@ -51,8 +57,8 @@ export class ChunkLedger {
   readonly #clusters: ReadonlySet<string>;
   readonly #awaited: AwaitedClusters;
   readonly #unanswered = new Map<string, { readonly draw: Draw; readonly answers: readonly Promised[] }>();
-  /** When each recall ends. */
-  readonly #recalls = new Map<Slot, number>();
+  /** Only the `first` cluster that is short keeps its units. Otherwise each could keep half a call for ever. */
+  readonly #recalls = new Map<Slot, { readonly endMs: number; readonly first?: string }>();
   readonly #seenMs = new Map<string, number>();
   #startedMs: number | undefined;
   #rules: readonly LimitRule[] = [];
@@ -78,12 +84,13 @@ export class ChunkLedger {
     this.#startedMs ??= nowMs;
     this.#rules = rules.filter(({ spansClusters }) => spansClusters);
     for (const rule of this.#rules)
-      for (const { slot } of this.#tables.keys.entriesOf(rule)) this.#changed(slot, false, nowMs);
+      for (const { slot } of this.#tables.keys.entriesOf(rule)) this.#changed(slot, nowMs);
   }
 
   /** Applies a cluster's draw. An earlier one that is still unanswered gets no reply. */
   take(cluster: string, draw: Draw, nowMs: number): void {
     this.#seenMs.set(cluster, nowMs);
+    for (const [slot, { endMs }] of this.#recalls) if (nowMs >= endMs) this.#recalls.delete(slot);
     const answers = draw.chunks.map((report) => this.#takeReport(cluster, report, nowMs));
     this.#unanswered.set(cluster, { draw, answers: [...answers, ...this.#recall(cluster, answers, nowMs)] });
   }
@@ -121,22 +128,27 @@ export class ChunkLedger {
     const { name, holder, periodEndMs } = report;
     const nothing = { name, holder, periodEndMs, ...NO_TOTALS, share: 0, elsewhere: 0 };
     const slot = this.#find(name, nowMs);
-    const isKnown = typeof slot !== 'string';
-    const known = isKnown ? accountIn(this.#accountsAt(slot), cluster) : undefined;
+    const hasUnits = report.leasedTotal + report.debt + report.most > 0;
+    if (typeof slot === 'string') {
+      if (periodEndMs === 0) return { answer: nothing };
+      this.#awaited.refused(cluster, hasUnits ? name.ruleId : undefined, nowMs + RELIST_MS);
+      return { answer: { ...nothing, refusal: slot } };
+    }
+    const known = accountIn(this.#accountsAt(slot), cluster);
     if (periodEndMs === 0) {
-      if (isKnown && known !== undefined && !this.#isRunning(slot, known))
-        this.#put(slot, { ...known, ...NO_TOTALS });
+      if (known !== undefined && !this.#isRunning(slot, known)) this.#put(slot, { ...known, ...NO_TOTALS });
       return { answer: nothing };
     }
-    if (!isKnown || !this.#isRunning(slot, report)) {
-      this.#awaited.refused(cluster, report, nowMs);
-      return { answer: { ...nothing, refusal: isKnown ? 'period' : slot } };
+    if (!this.#isRunning(slot, report)) {
+      const relistMs = nowMs + Math.min(RELIST_MS, this.#tables.buckets.periodLeftMs(slot, nowMs));
+      this.#awaited.refused(
+        cluster,
+        hasUnits || this.#isAhead(slot, report) ? name.ruleId : undefined,
+        relistMs,
+      );
+      return { answer: { ...nothing, refusal: 'period' } };
     }
-    const merged = merge(
-      known?.periodEndMs === periodEndMs ? known : { ...NO_TOTALS, holder },
-      report,
-      cluster,
-    );
+    const merged = merge(inPeriodOf(report, known), report, cluster);
     this.#put(slot, merged);
     return this.#lease(slot, merged, report, nowMs);
   }
@@ -146,27 +158,39 @@ export class ChunkLedger {
     return name.kind === 'key' ? this.#budgets.find(name, nowMs) : 'overflow';
   }
 
+  /** A cluster whose clock is ahead has closed the running period, so even zeros do not show that it spent nothing. */
+  #isAhead(slot: Slot, { periodEndMs }: ChunkReport): boolean {
+    const { buckets } = this.#tables;
+    const { calendar } = buckets.shapeOf(slot);
+    return calendar !== undefined && periodEndMs === periodAt(calendar, buckets.periodEndMs(slot)).endMs;
+  }
+
   /** Fills the chunk up to its share, and recalls the other chunks if waiting calls need more than is free. */
-  #lease(
-    slot: Slot,
-    merged: ChunkAccount,
-    { name, level, lacking, wanted }: ChunkReport,
-    nowMs: number,
-  ): Promised {
-    const accounts = this.#accountsAt(slot);
+  #lease(slot: Slot, merged: ChunkAccount, report: ChunkReport, nowMs: number): Promised {
+    const { cluster } = merged;
     const free = this.#freeIn(slot);
-    const left = free + sum(accounts, (each) => this.#heldIn(slot, each));
-    // Chunks shrink with what is left, so that the last units are not scattered over all clusters.
-    const fair = Math.floor(left / (2 * Math.max(1, accounts.length)));
-    const isRecalled = free < 0 || (lacking === 0 && nowMs < (this.#recalls.get(slot) ?? 0));
-    const share = isRecalled ? 0 : Math.min(wanted, Math.max(level + lacking, fair));
-    const isBlocked = this.#awaited.blocks(name.ruleId);
+    const isBlocked = this.#awaited.blocks(report.name.ruleId);
+    const recall = this.#recalls.get(slot);
+    const isShort = report.lacking > 0 && heldOf(merged) + free < report.level + report.lacking;
+    const isFirst = (recall?.first ?? cluster) === cluster;
+    const keeps = free >= 0 && (report.lacking > 0 ? isFirst || !isShort : recall === undefined);
+    const share = keeps ? this.#shareOf(slot, report) : 0;
     const more = isBlocked ? 0 : Math.max(0, Math.min(share - heldOf(merged), free));
-    const held = heldOf(merged) + more;
-    const account = { ...merged, leasedTotal: merged.leasedTotal + more, most: Math.max(merged.most, held) };
+    const most = Math.max(merged.most, heldOf(merged) + more);
+    const account = { ...merged, leasedTotal: merged.leasedTotal + more, most };
     this.#put(slot, account);
-    this.#changed(slot, !isBlocked && lacking > 0 && held < level + lacking, nowMs);
+    if (isShort && isFirst && !isBlocked)
+      this.#recalls.set(slot, { endMs: nowMs + RECALL_MS, first: cluster });
+    else if (recall?.first === cluster) this.#recalls.set(slot, { endMs: recall.endMs });
+    this.#changed(slot, nowMs);
     return this.#promise(slot, account, share, nowMs);
+  }
+
+  /** Chunks shrink with what is left, so that the last units are not scattered over all clusters. */
+  #shareOf(slot: Slot, { level, lacking, wanted }: ChunkReport): number {
+    const accounts = this.#accountsAt(slot);
+    const left = this.#freeIn(slot) + sum(accounts, (each) => this.#heldIn(slot, each));
+    return Math.min(wanted, Math.max(level + lacking, Math.floor(left / (2 * Math.max(1, accounts.length)))));
   }
 
   /** Replaces an account, and charges the bucket the difference. */
@@ -189,33 +213,26 @@ export class ChunkLedger {
     if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
   }
 
-  /** Shows held units as unspent in views, and recalls them if they are needed or the bucket is in debt. */
-  #changed(slot: Slot, isShort: boolean, nowMs: number): void {
+  /** Shows held units as unspent in views, and recalls them if the bucket is in debt. */
+  #changed(slot: Slot, nowMs: number): void {
     const running = this.#accountsAt(slot).filter((each) => this.#isRunning(slot, each));
     this.#tables.standings.setElsewhere(
       slot,
       sum(running, (each) => this.#heldIn(slot, each)),
     );
-    if (isShort || this.#freeIn(slot) < 0) this.#recalls.set(slot, nowMs + RECALL_MS);
+    if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + RECALL_MS });
   }
 
   /** The answers that recall the chunks which a cluster holds and has not reported. */
   #recall(cluster: string, reported: readonly Promised[], nowMs: number): Promised[] {
     const slots = new Set(reported.map(({ slot }) => slot));
-    const answers: Promised[] = [];
-    for (const [slot, endMs] of this.#recalls) {
-      const account = accountIn(this.#accountsAt(slot), cluster);
-      if (nowMs >= endMs) this.#recalls.delete(slot);
-      else if (
-        account !== undefined &&
-        this.#isRunning(slot, account) &&
-        heldOf(account) > 0 &&
-        !slots.has(slot)
-      )
-        answers.push(this.#promise(slot, account, 0, nowMs));
-      if (answers.length === MOST_CHUNKS) break;
-    }
-    return answers;
+    const accounts = [...this.#recalls.keys()].flatMap((slot) => {
+      const account = slots.has(slot) ? undefined : accountIn(this.#accountsAt(slot), cluster);
+      return account !== undefined && this.#isRunning(slot, account) && heldOf(account) > 0
+        ? { slot, account }
+        : [];
+    });
+    return accounts.slice(0, MOST_CHUNKS).map(({ slot, account }) => this.#promise(slot, account, 0, nowMs));
   }
 
   #promise(slot: Slot, account: ChunkAccount, share: number, nowMs: number): Promised {
@@ -263,12 +280,15 @@ export class ChunkLedger {
   }
 }
 
-/** The account after a report of its period. */
-function merge(
-  known: Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>,
-  report: ChunkReport,
-  cluster: string,
-): ChunkAccount {
+/** The totals in the report's period. Only the same holder can tell what its sidecars have carried into it. */
+function inPeriodOf({ holder, periodEndMs }: ChunkReport, known: ChunkAccount | undefined): Totals {
+  if (known === undefined) return { ...NO_TOTALS, holder };
+  if (known.periodEndMs === periodEndMs) return known;
+  return { ...NO_TOTALS, holder: known.holder, leasedTotal: known.holder === holder ? 0 : known.most };
+}
+
+/** The account after a report. */
+function merge(known: Totals, report: ChunkReport, cluster: string): ChunkAccount {
   const { holder, periodEndMs } = report;
   // A new holder cannot know what earlier ones have spent, so all that they were leased counts as spent.
   const leasedBefore = holder === known.holder ? known.leasedBefore : known.leasedTotal;

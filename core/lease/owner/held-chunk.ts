@@ -1,7 +1,8 @@
 // A cluster's chunk of one key of a budget: how much it wants, what it takes from an answer, and what it returns.
 // Invariants:
 // - Only free units are returned: none that a call has reserved, or that a sidecar holds.
-// - A chunk is for one period and has its own holder. What the hub has leased to another holder counts as used.
+// - A chunk is for one period, and passes its holder on to later ones.
+//   What the hub has leased to another holder counts as used.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Chunk } from '../../bucket/chunk.ts';
@@ -54,8 +55,12 @@ export class HeldChunk {
   follow(nowMs: number): void {
     const { buckets, standings } = this.#context.tables;
     const periodEndMs = buckets.periodEndMs(this.slot);
-    if (buckets.isDrawn(this.slot) && buckets.chunkAt(this.slot)?.periodEndMs !== periodEndMs) {
-      this.#set({ holder: this.#context.nextHolder(), periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
+    const last = buckets.chunkAt(this.slot);
+    if (buckets.isDrawn(this.slot) && last?.periodEndMs !== periodEndMs) {
+      // After a jump back, the same period may come again.
+      const holder =
+        last !== undefined && last.periodEndMs < periodEndMs ? last.holder : this.#context.nextHolder();
+      this.#set({ holder, periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
       this.#answer = undefined;
       this.#counted = this.#spent(nowMs);
       standings.setOutside(this.slot, undefined);
