@@ -1,5 +1,6 @@
-// Validates the rule ids and call fields in a sidecar's messages.
+// Encodes and validates the rule ids and call fields in a sidecar's messages.
 
+import { MAX_CUSTOM_PARTS, parseCustomValues } from '../core/call/custom-parts.ts';
 import type { SharedCall } from '../core/lease/protocol/shared-call.ts';
 import type { Ask as AskMessage } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -7,8 +8,8 @@ import { readId, readList } from './field.ts';
 
 /** The most limits of one shard that one call may reserve. */
 const MAX_RULES = 64;
-/** The most characters in a rule id, which consists of Kubernetes names and a few words. */
-const MAX_RULE_ID = 640;
+/** The most characters in a rule id, which consists of Kubernetes names, key parts and a few words. */
+const MAX_RULE_ID = 1_024;
 
 /** Validates the rule ids of one shard. Throws a Problem (INVALID, TOO_LARGE). */
 export function readRules(field: string, ids: readonly string[]): readonly string[] {
@@ -17,8 +18,19 @@ export function readRules(field: string, ids: readonly string[]): readonly strin
   throw new Problem('INVALID', `${field} is empty, or has ids of more than ${MAX_RULE_ID} characters`);
 }
 
-/** Validates the fields that bucket keys are made of. Throws a Problem (INVALID). */
+/** The fields of an `Ask` that name buckets. */
+export function toBucketFields(call: SharedCall, rules: readonly string[]) {
+  return { ...call, keys: call.keys ?? {}, rules: [...rules] };
+}
+
+/** Validates the fields that bucket keys are made of. Throws a Problem (INVALID, TOO_LARGE). */
 export function readCall(field: string, message: AskMessage): SharedCall {
+  const values = readList(
+    `${field}.keys`,
+    Object.values(message.keys),
+    MAX_CUSTOM_PARTS * message.rules.length,
+  );
+  for (const value of values) readId(`${field}.keys`, value);
   return {
     tenant: readId(`${field}.tenant`, message.tenant),
     agent: readId(`${field}.agent`, message.agent),
@@ -31,5 +43,6 @@ export function readCall(field: string, message: AskMessage): SharedCall {
     upstream: readId(`${field}.upstream`, message.upstream),
     pod: readId(`${field}.pod`, message.pod),
     ...(message.podSession && { podSession: true }),
+    ...(values.length > 0 && { keys: parseCustomValues(message.keys) }),
   };
 }

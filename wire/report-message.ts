@@ -48,7 +48,7 @@ import {
   ShardReportSchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
-import { readCall, readRules } from './call-message.ts';
+import { readCall, readRules, toBucketFields } from './call-message.ts';
 import { readAmount, readList, readWhole } from './field.ts';
 import {
   readEqualAllowanceReport,
@@ -116,7 +116,7 @@ function toAskMessage({
     costAt.push((at % VECTOR_LENGTH) + COST_BLOCK * Math.floor(at / VECTOR_LENGTH));
     costAmounts.push(amount);
   }
-  const named = { ...call, ...rest, id: BigInt(id), rules: [...rules] };
+  const named = { ...toBucketFields(call, rules), ...rest, id: BigInt(id) };
   return create(AskSchema, {
     ...named,
     costAt,
@@ -147,7 +147,7 @@ function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReport
     level: BigInt(lease.level),
     ...(before && {
       before: {
-        call: { ...before.call, rules: [before.rule] },
+        call: toBucketFields(before.call, [before.rule]),
         part: toPartMessage(before.part),
         floor: toPartMessage(before.floor),
       },

@@ -21,7 +21,7 @@ import type {
   ShareSchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
-import { readCall, readRules } from './call-message.ts';
+import { readCall, readRules, toBucketFields } from './call-message.ts';
 import { readAmount, readWhole } from './field.ts';
 
 /** Encodes a sidecar's report of one share. */
@@ -29,7 +29,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
   const { of } = report;
   return {
     bucket: BigInt(report.bucket),
-    ...(of && { call: { ...of.call, rules: [of.rule] } }),
+    ...(of && { call: toBucketFields(of.call, [of.rule]) }),
     session: BigInt(report.session),
     acked: BigInt(report.acked),
     leasedTotal: BigInt(report.leasedTotal),
@@ -126,7 +126,7 @@ export function toSlotReportMessage(report: SlotReport): MessageInitShape<typeof
   const { of } = report;
   return {
     bucket: BigInt(report.bucket),
-    ...(of && { call: { ...of.call, rules: [of.rule] } }),
+    ...(of && { call: toBucketFields(of.call, [of.rule]) }),
     seq: BigInt(report.seq),
     acked: BigInt(report.acked),
     leasedTotal: BigInt(report.leasedTotal),

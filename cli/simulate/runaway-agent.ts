@@ -166,7 +166,7 @@ class RunawayAgent {
   readonly #rules = new RunawayRules();
   readonly #firsts: Firsts = { noticed: undefined, held: undefined, changed: undefined, denied: undefined };
   readonly #startMs: number;
-  readonly #limits = new Set<LimitRule>();
+  readonly #limits = new Map<string, LimitRule>();
   #calls = 0;
   #costMicros = 0;
   /** The first denial since the last allowed call, and the latest denial. */
@@ -188,7 +188,14 @@ class RunawayAgent {
     });
     const stopped = this.#stopped();
     const outlook = stopped === undefined ? this.#outlook() : undefined;
-    return { loop, ...this.#firsts, stopped, outlook, spent, limits: [...this.#limits].map(causeOfRule) };
+    return {
+      loop,
+      ...this.#firsts,
+      stopped,
+      outlook,
+      spent,
+      limits: [...this.#limits.values()].map(causeOfRule),
+    };
   }
 
   #stopped(): RunawayCourse['stopped'] {
@@ -202,7 +209,7 @@ class RunawayAgent {
   }
 
   #outlook(): RunawayCourse['outlook'] {
-    const ends = [...this.#limits].flatMap((rule) => {
+    const ends = [...this.#limits.values()].flatMap((rule) => {
       const { calendar } = rule.shape;
       // A pace spreads its budget to the end of the period.
       if (
@@ -255,7 +262,7 @@ class RunawayAgent {
   #decided(outcome: SimulatedOutcome): void {
     const { sidecar, given } = this.#world;
     const { heldBy, heldMs, rules } = outcome;
-    for (const rule of rules) this.#limits.add(rule);
+    for (const rule of rules) this.#limits.set(rule.id, rule);
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;

@@ -106,8 +106,12 @@ export class SimulatedSidecar {
 
   /** The largest fraction of this limit that one key has used or reserved. */
   usedShare(rule: LimitRule): number {
-    const standings = [...this.#decider.standingsByKey(rule, this.#nowMs)];
-    return Math.max(0, ...standings.map(({ standing }) => 1 - standing.remaining / rule.quota));
+    const written = this.#decider.policySet?.rules.find(({ id }) => id === rule.id) ?? rule;
+    const standings = Array.from(
+      this.#decider.standingsByKey(written, this.#nowMs),
+      ({ standing }) => standing,
+    );
+    return Math.max(0, ...standings.map(({ remaining, rule: { quota } }) => quota && 1 - remaining / quota));
   }
 
   /** Advances time until no call is held. */

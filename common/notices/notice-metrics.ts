@@ -1,5 +1,6 @@
 // The metrics for notices and for the usage of limits. Both sidecars and replicas export them.
 
+import { largestOf } from '../../core/key/overrides.ts';
 import { isEnforcedBudget } from '../../core/notices/budget-keys.ts';
 import { type RuleUse, readUse } from '../../core/notices/budget-use.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
@@ -46,7 +47,7 @@ export function observeBudgetUse(
   // Skip limits of 0: they forbid something and would always be full.
   const others = createReading(
     source,
-    (rule) => isKept(rule) && !isEnforcedBudget(rule) && rule.shape.capacity > 0,
+    (rule) => isKept(rule) && !isEnforcedBudget(rule) && largestOf(rule).shape.capacity > 0,
   );
   limitUse.observe((set) => {
     const fullestLast = others().toSorted((a, b) => a.share - b.share);

@@ -55,7 +55,7 @@ function toAddedRule(
   ending: string,
   { shape, quota }: Pick<LimitRule, 'shape' | 'quota'>,
 ): LimitRule {
-  const { adaptive, ...written } = rule;
+  const { adaptive, overrides, ...written } = rule;
   const unit = shape.windowMs === 0 ? 'Concurrency' : 'Requests';
   return {
     ...written,

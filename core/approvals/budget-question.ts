@@ -65,8 +65,8 @@ export function toBudgetQuestion(
  * The default amount. For ArgumentSum it is rounded up to whole shares, because it is printed and recorded, and
  * arguments never are.
  */
-function amountFor(rule: LimitRule, call: Call, { requested, remaining }: Violation): number {
-  const share = rule.quota * USUAL_SHARE;
+function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }: Violation): number {
+  const share = quota * USUAL_SHARE;
   const summand = sumsOf([rule], call)?.[rule.id];
   return Math.max(
     share,

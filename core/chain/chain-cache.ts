@@ -1,9 +1,13 @@
 // Finds the limits and tool rules that apply to a call, and caches the resulting chain.
 
-import { type Call, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
+import type { Slot } from '../bucket/bucket-shape.ts';
+import { type Call, type CallKind, type CustomPart, UNKNOWN, UNREADABLE_MODEL } from '../call/call.ts';
+import { keyOf } from '../key/key.ts';
 import type { KeyTable } from '../key/key-table.ts';
+import { matchesValue, ruleFor } from '../key/overrides.ts';
 import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
+import type { Match } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { matchesAgent, matchesAny } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
@@ -122,14 +126,22 @@ export class ChainCache {
     const forbidding = this.#restrictions.filter(
       ({ covers, condition }) => covers(call) && condition?.(call) !== false,
     );
+    const slots = rules.map((rule) => this.#keys.slotOf(rule, call, nowMs));
     return {
       ...createChain(
-        rules,
-        rules.map((rule) => this.#keys.slotOf(rule, call, nowMs)),
+        rules.map((rule, at) => this.#variantOf(rule, slots[at] as Slot, call)),
+        slots,
       ),
       forbiddenBy: forbidding.find(({ rule }) => !rule.shadow),
       shadowForbiddenBy: forbidding.find(({ rule }) => rule.shadow),
     };
+  }
+
+  /** The rule with the amount of the call's bucket. A key whose own amount is 0 gets nothing of an overflow bucket. */
+  #variantOf(rule: LimitRule, slot: Slot, call: Call): LimitRule {
+    if (rule.overrides === undefined) return rule;
+    const own = this.#keys.isOverflow(slot) ? ruleFor(rule, keyOf(rule, call).values) : undefined;
+    return own?.quota === 0 ? own : this.#keys.ruleAt(rule, slot);
   }
 }
 
@@ -139,7 +151,7 @@ export class ChainCache {
  * confused with the next part.
  */
 function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
-  const parts = new Set<ChainPart>(rules.flatMap(({ per }) => per));
+  const parts = new Set<ChainPart>(rules.flatMap(({ per, match }) => [...per, ...matchedParts(match)]));
   // A verified user and an unverified user with the same name have different keys.
   if (parts.has('user') || parts.has('session')) parts.add('verifiedUser');
   if (rules.some(({ match }) => match.agents !== undefined)) parts.add('agent').add('agentAlias');
@@ -171,7 +183,18 @@ function matches(rule: LimitRule, call: Call): boolean {
     (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
     (isUnreadable || matchesAny(models, call.model)) &&
     matchesAny(upstreams, call.upstream) &&
-    matchesAgent(agents, call)
+    matchesAgent(agents, call) &&
+    matchesKeys(rule.match, call)
+  );
+}
+
+function matchedParts({ keys = {} }: Match): CustomPart[] {
+  return Object.keys(keys) as CustomPart[]; // `Object.keys` loses the type of the names.
+}
+
+function matchesKeys(match: Match, { keys }: Call): boolean {
+  return matchedParts(match).every((part) =>
+    match.keys?.[part]?.some((glob) => matchesValue(glob, keys?.[part] ?? UNKNOWN)),
   );
 }
 

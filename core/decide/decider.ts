@@ -32,6 +32,7 @@ import { denyMissingPolicies, denyTooLarge, denyUntil } from './deny.ts';
 import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
 import { OwnerBuckets } from './owner-buckets.ts';
 import { findPermanentDenial } from './permanent-denial.ts';
+import { PolicyClock } from './policy-clock.ts';
 import type { LimitTables, SharedBuckets } from './shared-buckets.ts';
 
 /** The sizes of a decider's tables. */
@@ -54,6 +55,7 @@ export type DeciderBounds = KeyBounds & { readonly maxChains: number };
  */
 export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
+  readonly #clock = new PolicyClock(this.#buckets);
   readonly #queue = new AdmissionQueue(this.#buckets);
   readonly #engine = new Engine(this.#buckets);
   readonly #keys: KeyTable;
@@ -68,7 +70,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Open calls. Release a withheld one before it is settled. */
   readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release'> = this.#engine;
   /** As of the last `setWallClock`. */
-  readonly wallClock: Pick<BucketTable, 'wallMs' | 'nextResetWallMs'> = this.#buckets;
+  readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
+    this.#clock;
   readonly standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
   /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
@@ -342,13 +345,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   // Policies and time
 
-  /** The active policies; undefined before the first `apply`. */
+  /** The active policies, without expired overrides; undefined before the first `apply`. */
   get policySet(): PolicySet | undefined {
     return this.#policySet;
   }
 
   /** Activates a new policy set. Unchanged limits keep their usage. */
   apply(policySet: PolicySet, nowMs: number): void {
+    this.#activate(this.#clock.take(policySet, this.#clock.wallMs(nowMs)), nowMs);
+  }
+
+  #activate(policySet: PolicySet, nowMs: number): void {
     this.#keys.apply(policySet.rules, nowMs);
     this.#chains.apply(policySet);
     this.shared?.apply(policySet.rules, nowMs);
@@ -358,10 +365,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Sets the wall clock, which ends the periods of budgets. Call it periodically, and at `nextResetWallMs` before any
-   * other method. Until the first call, the wall clock is assumed to equal `nowMs`.
+   * Sets the wall clock, which ends overrides and the periods of budgets. Call it periodically, and at
+   * `nextResetWallMs` before any other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
+    // This comes first: the amount of an override that ends with a period must excuse no overrun in the next.
+    const changed = this.#clock.changeAt(wallMs);
+    if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
     const moved = this.#buckets.setWallClock(nowMs, wallMs);
     this.durable?.touch(moved);
@@ -453,7 +463,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
   *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
-    for (const entry of this.#keys.entriesOf(rule, call)) yield this.standings.ofKey(rule, entry, nowMs);
+    for (const entry of this.#keys.entriesOf(rule, call))
+      yield this.standings.ofKey(this.#keys.ruleAt(rule, entry.slot), entry, nowMs);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { Denial } from '../denial/denial.ts';
+import { largestOf } from '../key/overrides.ts';
 import { countsAgentTools, isSpecificGlob, matchesTool, speaksOfTools } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
@@ -84,7 +85,10 @@ export class ToolPolicies {
 }
 
 function globsOf(rules: readonly LimitRule[], tools: readonly ToolRule[]): ToolGlobs {
-  const zeros = rules.filter(({ quota, match }) => quota === 0 && (match.when ?? match.agents) === undefined);
+  const zeros = rules.filter(
+    (rule) =>
+      largestOf(rule).quota === 0 && (rule.match.when ?? rule.match.agents ?? rule.match.keys) === undefined,
+  );
   return {
     denied: [
       ...tools.flatMap(({ restricted }) => restricted),

@@ -3,6 +3,7 @@
 // - A bucket is evicted only if it is full and nothing can change it any more.
 // - A key that finds no room shares an overflow bucket. If it gets its own bucket later, that inherits the level.
 // - Verified and unverified keys (key.ts) have separate pools, so a flood of one kind does not affect the other.
+// - A bucket has the amount of its key (overrides.ts). An overflow bucket has the lowest amount above 0.
 
 import { type BucketShape, isSameShape, type Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -13,6 +14,7 @@ import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts'
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
+import { overrideAt, ruleAtAddress } from './overrides.ts';
 import { WithheldSlots } from './withheld-slots.ts';
 
 /** Bounds of the key table. */
@@ -105,6 +107,8 @@ export class KeyTable {
   /** Keys with a bucket of their own, over all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
   readonly #overflowSlots = new Set<Slot>();
+  /** For each bucket under an override: the position of that among the overrides of its rule. */
+  readonly #overrides = new Map<Slot, number>();
   readonly #withheld: WithheldSlots;
   #lastSweepMs = Number.NEGATIVE_INFINITY;
   readonly #emptyAtMs: number | undefined;
@@ -183,6 +187,14 @@ export class KeyTable {
     return keys?.live ? keys.rule : undefined;
   }
 
+  /** The active `rule` with the amount of its bucket in this slot. */
+  ruleAt(rule: LimitRule, slot: Slot): LimitRule {
+    if (rule.overrides === undefined) return rule;
+    // A view may still read a rule that an edit has replaced.
+    const { overrides } = this.#rules.get(rule.id)?.rule ?? rule;
+    return overrides?.[this.#overrides.get(slot) ?? -1]?.rule ?? rule;
+  }
+
   /** The keys that have a bucket of their own under this rule. */
   *namesOf(ruleId: string): Iterable<BucketName> {
     const keys = this.#rules.get(ruleId);
@@ -211,8 +223,10 @@ export class KeyTable {
     // that may be idle slots that are leased for the other key, and the new one would lack them as long.
     const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
-    const slot = this.#allocate(keys, key, nowMs, earlier);
-    this.#put(keys, slot, { kind: 'key', trust: key.trust, key });
+    const from = [pool.overflow(key.sharer), pool.lastResort, earlier];
+    const address = { kind: 'key', trust: key.trust, key } as const;
+    const slot = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, from, nowMs);
+    this.#put(keys, slot, address);
     return slot;
   }
 
@@ -256,26 +270,26 @@ export class KeyTable {
   }
 
   /**
-   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts no fuller than the
-   * overflow buckets that they could have used, nor than their `earlier` bucket.
+   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts with the most use
+   * of the `earlier` buckets that they could have used.
    */
-  #allocate({ rule, pools }: RuleKeys, { trust, sharer }: Key, nowMs: number, earlier?: Slot): Slot {
-    let level = rule.shape.capacity;
-    const from = [pools[trust].overflow(sharer), pools[trust].lastResort, earlier].filter(
-      (at) => at !== undefined,
-    );
+  #allocate(
+    { rule }: RuleKeys,
+    shape: BucketShape,
+    earlier: readonly (Slot | undefined)[],
+    nowMs: number,
+  ): Slot {
+    let level = shape.capacity;
+    const from = earlier.filter((at) => at !== undefined);
     for (const slot of from) {
       this.#buckets.refill(slot, nowMs);
-      level = Math.min(level, this.#buckets.levelOf(slot));
+      const more = Math.max(0, shape.capacity - this.ruleAt(rule, slot).shape.capacity);
+      level = Math.min(level, this.#buckets.levelOf(slot) + more);
     }
-    const refillsFromMs = isRemembered(rule.shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
-    const slot = this.#buckets.allocate(
-      rule.shape,
-      Math.min(level, this.#mostOf(rule.shape, nowMs)),
-      refillsFromMs,
-    );
+    const refillsFromMs = isRemembered(shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
+    const slot = this.#buckets.allocate(shape, Math.min(level, this.#mostOf(shape, nowMs)), refillsFromMs);
     // The level of a shared limit comes from its owner.
-    if (rule.shape.windowMs === 0 && !rule.shared) this.#withheld.add(slot, from);
+    if (shape.windowMs === 0 && !rule.shared) this.#withheld.add(slot, from);
     return slot;
   }
 
@@ -293,8 +307,11 @@ export class KeyTable {
     if (known !== undefined) return known;
     const hasRoom = pool.sharers < Math.min(this.#bounds.maxKeysPerAgent, MAX_SHARERS);
     if (!hasRoom && pool.lastResort !== undefined) return pool.lastResort;
-    const slot = this.#allocate(keys, key, nowMs);
-    this.#put(keys, slot, hasRoom ? { kind: 'overflow', trust, sharer } : { kind: 'last-resort', trust });
+    const address: BucketAddress = hasRoom
+      ? { kind: 'overflow', trust, sharer }
+      : { kind: 'last-resort', trust };
+    const slot = this.#allocate(keys, ruleAtAddress(keys.rule, address).shape, [pool.lastResort], nowMs);
+    this.#put(keys, slot, address);
     return slot;
   }
 
@@ -303,9 +320,11 @@ export class KeyTable {
     const keys = createRuleKeys(rule);
     this.#rules.set(rule.id, keys);
     for (const { use, saved } of this.#earlier.get(rule.id) ?? []) {
-      const slot = this.#buckets.allocate(rule.shape, rule.shape.capacity, nowMs);
+      const address = fromBucketName(use);
+      const shape = ruleAtAddress(rule, address).shape;
+      const slot = this.#buckets.allocate(shape, shape.capacity, nowMs);
       this.#buckets.resume(slot, use, nowMs);
-      this.#put(keys, slot, fromBucketName(use), saved);
+      this.#put(keys, slot, address, saved);
     }
     this.#earlier.delete(rule.id);
   }
@@ -342,7 +361,7 @@ export class KeyTable {
   /** Raises the use of a bucket to `use`. It has a use of its own if an edit was undone. */
   #inherit(keys: RuleKeys, address: BucketAddress, use: SavedUse, nowMs: number): Slot {
     const buckets = this.#buckets;
-    const { shape } = keys.rule;
+    const shape = ruleAtAddress(keys.rule, address).shape;
     const known = keys.pools[address.trust].find(address);
     const slot = known ?? buckets.allocate(shape, shape.capacity, nowMs);
     if (known === undefined) this.#put(keys, slot, address);
@@ -362,18 +381,29 @@ export class KeyTable {
     } else if (address.kind === 'overflow') pool.share(address.sharer, slot);
     else pool.lastResort = slot;
     if (address.kind !== 'key') this.#overflowSlots.add(slot);
+    this.#setOverride(slot, overrideAt(rule, address));
     this.#use.made(slot, toBucketName(rule, address), saved);
   }
 
   #renew(keys: RuleKeys, rule: LimitRule, nowMs: number): void {
-    const isReshaped = !isSameShape(keys.rule.shape, rule.shape);
+    const before = keys.rule;
     keys.rule = rule;
     keys.live = true;
-    if (!isReshaped) return;
-    for (const { slot } of this.entriesOf(rule)) {
-      this.#buckets.reshape(slot, rule.shape, nowMs);
-      this.#use.reshaped(slot);
-    }
+    if (hasSameAmounts(before, rule)) return;
+    for (const trust of TRUSTS)
+      for (const [address, slot] of keys.pools[trust].addresses()) {
+        const old = before.overrides?.[this.#overrides.get(slot) ?? -1]?.rule ?? before;
+        this.#setOverride(slot, overrideAt(rule, address));
+        const { shape } = this.ruleAt(rule, slot);
+        if (isSameShape(old.shape, shape)) continue;
+        this.#buckets.reshape(slot, shape, nowMs);
+        this.#use.reshaped(slot);
+      }
+  }
+
+  #setOverride(slot: Slot, position: number): void {
+    if (position < 0) this.#overrides.delete(slot);
+    else this.#overrides.set(slot, position);
   }
 
   #forget(slot: Slot, rule: LimitRule, nowMs: number): boolean {
@@ -381,9 +411,17 @@ export class KeyTable {
     if (this.#use.isPinned(slot) || !this.#buckets.isForgettable(slot, nowMs)) return false;
     this.#use.forget(slot);
     this.#overflowSlots.delete(slot);
+    this.#overrides.delete(slot);
     this.#buckets.release(slot);
     return true;
   }
+}
+
+/** True if every key has the same amount under both revisions of a rule. */
+function hasSameAmounts(a: LimitRule, b: LimitRule): boolean {
+  const textOf = ({ overrides = [] }: LimitRule): string =>
+    JSON.stringify(overrides.map(({ key, rule }) => [key, rule.shape]));
+  return isSameShape(a.shape, b.shape) && textOf(a) === textOf(b);
 }
 
 /** When the newest of these uses was saved; -Infinity if there is none. */

@@ -1,14 +1,14 @@
 // The key of one call under one limit, and whether that key is verified.
 //
-// A caller can send any user, session, tool or model, and over gRPC any upstream. The process itself knows its tenant,
-// its listed agents and its pod, and it can verify a user. Client-supplied values must neither use up the room for
-// verified keys nor pass as verified.
+// A caller can send any user, session, tool, model or tag, and over gRPC any upstream. The process itself knows its
+// tenant, its listed agents, its pod and its labels, and it can verify a user and claims. Client-supplied values must
+// neither use up the room for verified keys nor pass as verified.
 
 import { type Call, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { valueOfPart } from '../call/custom-parts.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** The parts whose values are client-supplied, except for a listed agent and a verified user. */
+/** The fixed parts whose values are client-supplied, except for a listed agent and a verified user. */
 const CLIENT_SUPPLIED_PARTS: ReadonlySet<KeyPart> = new Set([
   'agent',
   'user',
@@ -86,7 +86,8 @@ export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
  * A missing value is not client-supplied: it is always UNKNOWN, or the pod for a session, so it cannot multiply keys.
  */
 function isClientSupplied(part: KeyPart, call: Call): boolean {
-  if (!CLIENT_SUPPLIED_PARTS.has(part) || valueOfPart(call, part) === UNKNOWN) return false;
+  const isChosen = CLIENT_SUPPLIED_PARTS.has(part) || part.startsWith('tag:');
+  if (!isChosen || valueOfPart(call, part) === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
   if (part === 'user') return !call.userVerified;
   return part !== 'session' || (call.session !== call.pod && call.podSession !== true);

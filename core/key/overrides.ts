@@ -5,6 +5,7 @@
 import { UNKNOWN } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
+import type { BucketAddress } from './key-name.ts';
 
 /** Whether a glob matches the value of a key part. No wildcard matches a missing value. */
 export function matchesValue(glob: string, value: string): boolean {
@@ -19,9 +20,20 @@ export function overrideOf({ per, overrides = [] }: LimitRule, values: readonly 
 }
 
 /** The position of the override for overflow buckets, which have the lowest amount above 0; -1 for the written one. */
-export function overflowOverrideOf(rule: LimitRule): number {
+function overflowOverrideOf(rule: LimitRule): number {
   const quotas = variantsOf(rule).map(({ quota }) => quota || Number.POSITIVE_INFINITY);
   return quotas.indexOf(Math.min(...quotas)) - 1;
+}
+
+/** The position of the override that applies to a bucket; -1 for none. */
+export function overrideAt(rule: LimitRule, address: BucketAddress): number {
+  if (rule.overrides === undefined) return -1;
+  return address.kind === 'key' ? overrideOf(rule, address.key.values) : overflowOverrideOf(rule);
+}
+
+/** The rule with the amount of this bucket. Ignores `untilMs`: see `unexpiredAt`. */
+export function ruleAtAddress(rule: LimitRule, address: BucketAddress): LimitRule {
+  return rule.overrides?.[overrideAt(rule, address)]?.rule ?? rule;
 }
 
 /** The rule with the amount of the key that has these values of `per`. Ignores `untilMs`: see `unexpiredAt`. */

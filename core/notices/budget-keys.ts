@@ -1,5 +1,6 @@
 // Iterates over the keys of all enforced budgets. There may be hundreds of thousands, so it yields between steps.
 
+import { largestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import type { KeyStanding } from '../view/standing.ts';
@@ -21,7 +22,8 @@ export function* walkBudgets(
   for (const rule of rules) {
     const take = begin(rule);
     for (const entry of source.standingsByKey(rule)) {
-      take(entry);
+      // An amount of 0 forbids calls. It is not used up by them.
+      if (entry.standing.rule.quota > 0) take(entry);
       keys += 1;
       if (keys % KEYS_OF_STEP === 0) yield;
     }
@@ -30,6 +32,7 @@ export function* walkBudgets(
 }
 
 /** Whether the rule is a budget that denies calls once it is used up. */
-export function isEnforcedBudget({ shape, shadow }: LimitRule): boolean {
+export function isEnforcedBudget(rule: LimitRule): boolean {
+  const { shape, shadow } = largestOf(rule);
   return shape.calendar !== undefined && shape.capacity > 0 && !shadow;
 }

@@ -21,7 +21,12 @@ export type BudgetContext = {
 const USED_UP = 100;
 
 /** The keys at one level: how many, and the first of them. */
-type Level = { readonly percent: number; count: number; readonly first: KeyStanding[] };
+type Level = {
+  readonly rule: LimitRule;
+  readonly percent: number;
+  count: number;
+  readonly first: KeyStanding[];
+};
 
 /** Reads every key of every budget in the steps of `walkBudgets`. Returns the notices and the number of keys. */
 export function* toBudgetNotices(
@@ -31,7 +36,7 @@ export function* toBudgetNotices(
   const read: Level[][] = [];
   const keys = yield* walkBudgets(source, (rule) => {
     const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
-    const levels = percents.map((percent): Level => ({ percent, count: 0, first: [] }));
+    const levels = percents.map((percent): Level => ({ rule, percent, count: 0, first: [] }));
     read.push(levels);
     return (entry) => countAt(levels, entry, context.wallMs);
   });
@@ -86,10 +91,11 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
 }
 
 function toSummary(first: KeyStanding, level: Level, context: BudgetContext): Notice {
-  const { rule } = first.standing;
+  const { rule } = level;
   const common = toCommon(first, level.percent, context);
   const state = level.percent === USED_UP ? 'used up' : `reached ${level.percent} % of`;
-  const budget = `${budgetOf(rule)} (each has ${toAllowance(rule, rule.shape.capacity)})`;
+  const unless = rule.overrides === undefined ? '' : ', unless overridden';
+  const budget = `${budgetOf(rule)} (each has ${toAllowance(rule, rule.shape.capacity)}${unless})`;
   const who = rule.per.length === 1 ? `${rule.per[0]}s` : 'keys';
   return {
     ...common,

@@ -103,10 +103,11 @@ export function toFullestLimits(source: LimitsSource): MostUsed {
 
 /** One limit for one key. Without a status the limit is shown as full, and without a key its `key` is empty. */
 export function toView(
-  rule: LimitRule,
+  written: LimitRule,
   key: readonly string[] | undefined,
   standing: Standing | undefined,
 ): LimitView {
+  const rule = standing?.rule ?? written;
   const { capacity, calendar } = rule.shape;
   const amount = (steps: number): number | string => toAmountOf(rule.unit, steps);
   return {

@@ -8,7 +8,8 @@ import { Budget } from '../../core/bucket/budget.ts';
 import { WallClock } from '../../core/bucket/wall-clock.ts';
 import { periodAt } from '../../core/common/calendar.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
-import { toBucketName } from '../../core/key/key-name.ts';
+import { fromBucketName, toBucketName } from '../../core/key/key-name.ts';
+import { ruleAtAddress, unexpiredAt } from '../../core/key/overrides.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import { leasable } from '../../core/lease/owner/share-size.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
@@ -244,16 +245,21 @@ function countGapUse(
   percent: number,
   wallMs: number,
 ): UseRecord[] {
-  const { calendar, capacity } = rule.shape;
+  const { calendar } = rule.shape;
   if (calendar === undefined) return [];
   const { endMs } = periodAt(calendar, wallMs);
-  const unused = { used: 0, wallMs, mostAllowed: capacity, periodEndMs: endMs };
+  const unused = { used: 0, wallMs, mostAllowed: rule.shape.capacity, periodEndMs: endMs };
   const records = saved.filter(({ ruleId }) => ruleId === rule.id);
   if (records.length === 0 && rule.per.length === 0)
     records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
   const budget = new Budget(calendar, new WallClock(), wallMs);
+  const active = unexpiredAt(rule, wallMs);
   return records.map((record) => {
-    const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
+    const { capacity } = ruleAtAddress(active, fromBucketName(record)).shape;
+    const running =
+      record.periodEndMs >= endMs
+        ? record
+        : { ...record, ...unused, mostAllowed: capacity, extras: undefined };
     const known = budget.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
     // The backup does not count shares that were leased after it, and sidecars keep spending them.

@@ -34,7 +34,7 @@ export function observeGovernor(
       if (rule.unit !== 'Concurrency') continue;
       let inUse = 0;
       for (const { standing } of governor.views.standingsByKey(rule))
-        inUse += rule.shape.capacity - standing.remaining;
+        inUse += standing.rule.shape.capacity - standing.remaining;
       set({ policy: policyLabel(policyOf(rule)), limit: rule.limit }, inUse);
     }
   });

@@ -31,6 +31,17 @@ describe('a report', () => {
     );
   });
 
+  it('carries custom values, and is rejected for an invalid one or too many', () => {
+    const [ask] = sample.asks as [SidecarReport['asks'][number]];
+    const withKeys = (keys: Record<string, string>): SidecarReport =>
+      overWire({ ...sample, asks: [{ ...ask, rules: ['r'], sums: undefined, call: { ...ask.call, keys } }] });
+    const keys = { 'label:example.com/team': 'research', 'tag:project': 'p' };
+    expect(withKeys(keys).asks[0]?.call.keys).toEqual(keys);
+    expect(() => withKeys({ 'tag:project': 'a\nb' })).toThrow('asks.keys is empty, has control characters');
+    const many = Object.fromEntries(Array.from({ length: 9 }, (_, at) => [`tag:t${at}`, 'v']));
+    expect(() => withKeys(many)).toThrow('asks.keys has 9 entries');
+  });
+
   it('carries priorities, and one that is not known is Normal', () => {
     const priorities = { namespace: 'Critical', cluster: 'Low' } as const;
     expect(overWire({ ...sample, priorities }).priorities).toEqual(priorities);
@@ -174,7 +185,7 @@ describe('a report', () => {
     ['ends', { ends: Array(1_000_000).fill({ id: 1n }) }],
     ['asks.id', { asks: [{ ...ask, id: 0n }] }],
     ['asks.rules', { asks: [{ ...ask, rules: [] }] }],
-    ['asks.rules', { asks: [{ ...ask, rules: ['x'.repeat(641)] }] }],
+    ['asks.rules', { asks: [{ ...ask, rules: ['x'.repeat(1_025)] }] }],
     ['asks.user', { asks: [{ ...ask, user: '' }] }],
     ['asks.user', { asks: [{ ...ask, user: 'a\nb' }] }],
     ['asks.session', { asks: [{ ...ask, session: 'x'.repeat(257) }] }],

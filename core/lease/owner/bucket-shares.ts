@@ -68,8 +68,9 @@ export class BucketShares implements BucketStatus {
     this.#period = { endMs: free.periodEndMs, sinceMs: Number.NEGATIVE_INFINITY };
     this.#headroom = this.#createHeadroom(nowMs);
     free.refill(nowMs);
-    this.#inheritance = new Inheritance(Math.max(0, free.room - of.lostUnits(nowMs)));
-    free.take(Math.min(of.lostUnits(nowMs) - free.room, free.level));
+    const lost = of.unitsIn(free.limit, of.lostUnits(nowMs));
+    this.#inheritance = new Inheritance(Math.max(0, free.room - lost));
+    free.take(Math.min(lost - free.room, free.level));
     this.#update(0, nowMs);
   }
 
@@ -245,7 +246,7 @@ export class BucketShares implements BucketStatus {
   }
 
   get #limit(): SharedLimit {
-    return this.of.limit;
+    return this.free.limit;
   }
 
   get #missingAllowances(): number {

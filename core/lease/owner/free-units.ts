@@ -5,6 +5,7 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
+import type { LimitRule } from '../../policy/plan.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import { ROUNDING } from './allowance-table.ts';
@@ -32,8 +33,11 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
 
 export class FreeUnits {
   readonly slot: Slot;
+  /** The rule and its numbers, with the amount of this bucket. */
+  rule: LimitRule;
+  limit: SharedLimit;
   readonly #tables: DeciderTables;
-  readonly #of: Pick<LimitShares, 'rule' | 'limit'>;
+  readonly #of: Pick<LimitShares, 'rule' | 'limitOf'>;
   /** The allowances that were last set aside, and the limit's numbers at that time. */
   #inUse: readonly AllowancesInUse[] = [];
   #limit: SharedLimit;
@@ -45,11 +49,21 @@ export class FreeUnits {
   #roundedPerMs = 0;
   #rounded = 0;
 
-  constructor(tables: DeciderTables, slot: Slot, of: Pick<LimitShares, 'rule' | 'limit'>) {
+  constructor(tables: DeciderTables, slot: Slot, of: Pick<LimitShares, 'rule' | 'limitOf'>) {
     this.slot = slot;
     this.#tables = tables;
     this.#of = of;
-    this.#limit = of.limit;
+    this.rule = tables.keys.ruleAt(of.rule, slot);
+    this.limit = of.limitOf(this.rule);
+    this.#limit = this.limit;
+  }
+
+  /** Follows an edit of the rule. Returns whether the bucket's numbers have changed. */
+  follow(): boolean {
+    const { burst, perMs } = this.limit;
+    this.rule = this.#tables.keys.ruleAt(this.#of.rule, this.slot);
+    this.limit = this.#of.limitOf(this.rule);
+    return burst !== this.limit.burst || perMs !== this.limit.perMs;
   }
 
   /** Units available to calls, as of the last `refill`. */
@@ -125,7 +139,7 @@ export class FreeUnits {
 
   #setAside({ leased, inUse, missing, leases }: Elsewhere, returned: number, nowMs: number): void {
     const { buckets } = this.#tables;
-    const { rule, limit } = this.#of;
+    const { rule, limit } = this;
     const allowance = inUse.reduce((sum, each) => sum + each.allowance, 0);
     const exact = Math.max(
       0,
@@ -164,7 +178,9 @@ export class FreeUnits {
   #takeAside(nowMs: number): number {
     const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
     this.#atMs = nowMs;
-    return refilledBy(this.#inUse, this.#limit, nowMs) + rounded;
+    // Less is set aside for a lowered limit. The difference may have been spent, so it must not come back.
+    const limit = this.limit.perMs < this.#limit.perMs ? this.limit : this.#limit;
+    return refilledBy(this.#inUse, limit, nowMs) + rounded;
   }
 }
 

@@ -94,11 +94,13 @@ export class LeaseGranter {
     return units;
   }
 
-  /** The units that the sidecar should hold now; 0 while its share is recalled. */
+  /** The units that the sidecar should hold now; 0 while its share is recalled, or more is leased than there is. */
   targetShare(account: ShareAccount, nowMs: number): number {
     const isRecalled =
       this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(account.id));
-    return isRecalled ? 0 : this.#shareOf(account, nowMs);
+    const { free, leased } = this.#bucket;
+    const isOverdrawn = this.#limit.isBudget ? free.level < 0 : leased > this.#limit.burst;
+    return isRecalled || isOverdrawn ? 0 : this.#shareOf(account, nowMs);
   }
 
   /** Raises the sidecar's use-based allowance as far as the rate is free, and returns it. */
@@ -235,7 +237,7 @@ export class LeaseGranter {
   }
 
   get #limit(): SharedLimit {
-    return this.#bucket.of.limit;
+    return this.#bucket.free.limit;
   }
 
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */

@@ -15,7 +15,9 @@ import {
   MOST_GOOD_MS,
   refilledIn,
   type SharedLimit,
+  scaleOf,
   toSharedLimit,
+  toWidestLimit,
 } from '../protocol/shared-limit.ts';
 import { AllowanceTable, HALF_OF_RATE, ROUNDING } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
@@ -62,7 +64,7 @@ export class LimitShares {
   /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
   constructor(rule: LimitRule, beginning: Beginning, hasMissing: boolean) {
     this.#rule = rule;
-    this.#limit = toSharedLimit(rule);
+    this.#limit = toWidestLimit(rule);
     this.#beginning = beginning;
     this.#assumed = hasMissing && !this.#limit.isBudget ? 1 : 0;
     this.#outageSinceMs = beginning.startedAtMs - LONGEST_OUTAGE_MS;
@@ -72,8 +74,20 @@ export class LimitShares {
     return this.#rule;
   }
 
+  /** Units that may have been spent from every bucket are counted for a bucket of these numbers: see `unitsIn`. */
   get limit(): SharedLimit {
     return this.#limit;
+  }
+
+  /** The numbers of a bucket with this variant of the rule. */
+  limitOf(variant: LimitRule): SharedLimit {
+    if (this.#rule.overrides === undefined || this.#limit.burst === 0) return this.#limit;
+    return toSharedLimit(variant);
+  }
+
+  /** What such units come to in a bucket with these numbers. */
+  unitsIn(limit: SharedLimit, units: number): number {
+    return Math.ceil(units * scaleOf(limit, this.#limit));
   }
 
   /** Is each share bounded by the use of its sidecar? */
@@ -136,7 +150,7 @@ export class LimitShares {
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
     this.#limit =
-      rule !== undefined && isLeasable(rule) ? toSharedLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
+      rule !== undefined && isLeasable(rule) ? toWidestLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
   }
 
   /** Applies a report. Returns units that may have been spent from every bucket. */

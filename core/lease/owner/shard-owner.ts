@@ -165,9 +165,7 @@ export class ShardOwner {
     this.#priority = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(this.holder === undefined ? policySet : toDrawn(policySet), nowMs);
     this.#takeover.claim(this.rules);
-    this.#shares.apply(policySet.rules, nowMs);
-    this.#slots.apply(nowMs);
-    (this.holder ?? this.ledger)?.apply(this.rules, nowMs);
+    this.#applyToShares(nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -185,6 +183,7 @@ export class ShardOwner {
     session.priorities = report.priorities ?? NORMAL;
     session.lastSeenMs = nowMs;
     // The timer may be late, so that reports are read first.
+    if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
@@ -265,7 +264,9 @@ export class ShardOwner {
   /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
     const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
+    const { policySet } = this.#decider;
     this.#decider.setWallClock(nowMs, wallMs);
+    if (this.#decider.policySet !== policySet) this.#applyToShares(nowMs);
     this.#wokenAtMs = nowMs;
     if (isNewPeriod) this.#sweepShares(nowMs);
     if (nowMs >= this.#nextChargeMs) {
@@ -290,6 +291,7 @@ export class ShardOwner {
     return Math.min(
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
       this.#slots.nextSweepMs,
+      this.#nextExpiryMs,
       this.#handler.nextRetryMs(this.#wokenAtMs),
       this.holder?.nextWakeMs(this.#wokenAtMs) ?? Number.POSITIVE_INFINITY,
     );
@@ -351,6 +353,18 @@ export class ShardOwner {
       recall: (slot, nowMs) => this.#shares.recallAll(slot, nowMs),
       waiting: () => this.#handler.drawing,
     });
+  }
+
+  /** When the next override expires, in monotonic time. */
+  get #nextExpiryMs(): number {
+    const { wallClock } = this.#decider;
+    return Math.ceil(wallClock.nextExpiryWallMs - wallClock.wallMs(0));
+  }
+
+  #applyToShares(nowMs: number): void {
+    this.#shares.apply(this.rules, nowMs);
+    this.#slots.apply(nowMs);
+    (this.holder ?? this.ledger)?.apply(this.rules, nowMs);
   }
 
   #inherit(share: HeldShare): void {

@@ -128,7 +128,7 @@ export class ShardShares {
         const key = keys.get(bucket.free.slot) ?? [];
         return holding === undefined
           ? []
-          : { ...holding, sidecar, rule: bucket.of.rule, key, silentMs: silentMs(sidecar) };
+          : { ...holding, sidecar, rule: bucket.free.rule, key, silentMs: silentMs(sidecar) };
       }),
     );
   }
@@ -146,14 +146,12 @@ export class ShardShares {
 
   /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
     this.#replaceLimits(rules);
-    const isChanged = ({ of }: BucketShares): boolean =>
-      before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
-    for (const bucket of this.#buckets.values()) if (isChanged(bucket)) bucket.reshape(nowMs);
+    const changed = new Set([...this.#buckets.values()].filter(({ free }) => free.follow()));
+    for (const bucket of changed) bucket.reshape(nowMs);
     for (const [sidecar, { buckets }] of this.#accounts)
       for (const bucket of buckets.values())
-        if (isChanged(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);
+        if (changed.has(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);
   }
 
   /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
@@ -374,7 +372,7 @@ export class ShardShares {
 
   /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
   #releasedByMs({ of, free }: BucketShares, units: number, nowMs: number): number {
-    if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
+    if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
     // While the whole limit is set aside, any wait that a denial announced would be wrong.
     if (of.missingEqual === HALF_OF_RATE) return nowMs + SWEEP_MS;
@@ -395,14 +393,16 @@ export class ShardShares {
   #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
+    const { buckets, keys } = this.#ownerBuckets.tables;
     for (const slot of this.#ownerBuckets.keysOf(of.rule).keys()) {
+      const own = of.unitsIn(of.limitOf(keys.ruleAt(of.rule, slot)), units);
       if (this.#buckets.size < MANY_BUCKETS || this.#buckets.has(slot) || of.rule.per.length === 0) {
-        this.#bucketAt(of, slot, nowMs).charge(units, nowMs);
+        this.#bucketAt(of, slot, nowMs).charge(own, nowMs);
         continue;
       }
       // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
-      this.#ownerBuckets.tables.buckets.refill(slot, nowMs);
-      this.#ownerBuckets.tables.buckets.chargeMore(slot, units);
+      buckets.refill(slot, nowMs);
+      buckets.chargeMore(slot, own);
     }
     of.lose(units, nowMs);
   }
@@ -439,7 +439,7 @@ export class ShardShares {
       const bucket = this.#find(ruleId, call, nowMs);
       return bucket === undefined
         ? []
-        : { bucket, units: Math.min(cost[chargeAtOf(bucket.of.rule)] ?? 0, bucket.of.limit.burst) };
+        : { bucket, units: Math.min(cost[chargeAtOf(bucket.of.rule)] ?? 0, bucket.free.limit.burst) };
     });
   }
 

@@ -153,7 +153,7 @@ export class SlotBucket {
     const { keys } = this.#tables;
     const rule = keys.ruleOf(this.name.ruleId);
     if (rule === undefined || !hasLeasableSlots(rule) || keys.isOverflow(this.slot)) return 0;
-    return Math.floor(rule.shape.capacity / 2);
+    return Math.floor(keys.ruleAt(rule, this.slot).shape.capacity / 2);
   }
 
   /** Slots of a disconnected sidecar cannot be recalled, so they show as used. */

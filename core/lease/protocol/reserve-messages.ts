@@ -73,8 +73,9 @@ export const SENT_TOP_UPS_BESIDE_SLOTS = 250;
 
 /** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
-  const { tenant, agent, user, session, tool, model, upstream, pod } = call;
-  return [...rules, tenant, agent, user, session, tool, model, upstream, pod].reduce(
+  const { tenant, agent, user, session, tool, model, upstream, pod, keys } = call;
+  const custom = keys === undefined ? [] : Object.entries(keys).flat();
+  return [...rules, ...custom, tenant, agent, user, session, tool, model, upstream, pod].reduce(
     (sum, text) => sum + text.length,
     0,
   );

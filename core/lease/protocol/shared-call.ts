@@ -1,6 +1,7 @@
 // The fields of a call that a sidecar sends to an owner. Invariant: prompts, arguments and paths are never among them.
 
-import type { Call } from '../../call/call.ts';
+import type { Call, CustomValues } from '../../call/call.ts';
+import type { LimitRule } from '../../policy/plan.ts';
 
 /** The fields that bucket keys are made of. */
 export type SharedCall = Pick<
@@ -16,27 +17,38 @@ export type SharedCall = Pick<
   | 'upstream'
   | 'pod'
   | 'podSession'
+  | 'keys'
 >;
 
-export function toSharedCall({
-  kind,
-  agentAlias,
-  toolNames,
-  pathTool,
-  isFromModel,
-  isWrapper,
-  method,
-  path,
-  inputTokens,
-  maxOutputTokens,
-  args,
-  run,
-  subagent,
-  delegation,
-  payerRules,
-  ...rest
-}: Call): SharedCall {
-  return rest;
+/** Of the custom parts, only those in the `per` of `rules` are sent. */
+export function toSharedCall(
+  {
+    kind,
+    agentAlias,
+    toolNames,
+    pathTool,
+    isFromModel,
+    isWrapper,
+    method,
+    path,
+    inputTokens,
+    maxOutputTokens,
+    args,
+    run,
+    subagent,
+    delegation,
+    payerRules,
+    keys,
+    ...rest
+  }: Call,
+  rules: readonly LimitRule[],
+): SharedCall {
+  return keys === undefined ? rest : { ...rest, keys: pickValues(keys, rules) };
+}
+
+function pickValues(keys: CustomValues, rules: readonly LimitRule[]): CustomValues {
+  const parts = rules.flatMap(({ per }) => per);
+  return Object.fromEntries(Object.entries(keys).filter(([name]) => parts.some((part) => part === name)));
 }
 
 /** Fills in the other fields with defaults. Avoids spreading, which is slow: this runs several times per request. */
@@ -61,5 +73,6 @@ export function toWholeCall(call: SharedCall): Call {
     maxOutputTokens: 0,
     args: undefined,
   };
-  return call.podSession === true ? { ...whole, podSession: true } : whole;
+  const keyed = call.keys === undefined ? whole : { ...whole, keys: call.keys };
+  return call.podSession === true ? { ...keyed, podSession: true } : keyed;
 }

@@ -1,6 +1,7 @@
 // Which limits can be leased as shares. Invariant: owner and sidecar derive the same numbers, from the rule alone.
 
 import { SLOW_MS } from '../../key/durable-use.ts';
+import { largestOf, variantsOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { FailureMode } from '../../policy/policy.ts';
 
@@ -44,7 +45,8 @@ export function isLeasable({ shape, shadow, unit, headStartPercent }: LimitRule)
 }
 
 /** Is it a concurrency limit whose slots can be leased? Under `Open` a sidecar needs none to outlast an outage. */
-export function hasLeasableSlots({ shape, shadow, failureMode }: LimitRule): boolean {
+export function hasLeasableSlots(rule: LimitRule): boolean {
+  const { shape, shadow, failureMode } = largestOf(rule);
   return shape.windowMs === 0 && shape.capacity >= 2 && !shadow && failureMode !== 'Open';
 }
 
@@ -62,6 +64,21 @@ export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): Sha
     queues: maxWaitMs > 0,
     failureMode,
   };
+}
+
+/** The numbers for what concerns all buckets of a rule: those of its largest, and the fill time of its slowest. */
+export function toWidestLimit(rule: LimitRule): SharedLimit {
+  const largest = toSharedLimit(largestOf(rule));
+  const others = variantsOf(rule).filter(({ quota }) => quota > 0);
+  const fillMs = Math.max(largest.fillMs, ...others.map((each) => toSharedLimit(each).fillMs));
+  return { ...largest, fillMs, isSlow: fillMs > SLOW_MS };
+}
+
+/** The size of a bucket as a fraction of the `widest` of its rule. Its burst and its rate may be rounded differently. */
+export function scaleOf({ burst, perMs }: SharedLimit, widest: SharedLimit): number {
+  return burst === widest.burst && perMs === widest.perMs
+    ? 1
+    : Math.max(burst / widest.burst, perMs / widest.perMs || 0);
 }
 
 /** Units that an empty bucket holds after this time. */

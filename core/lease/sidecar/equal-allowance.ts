@@ -8,7 +8,7 @@ import {
   type EqualAllowanceReport,
   LONGEST_OUTAGE_MS,
 } from '../protocol/share-messages.ts';
-import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
+import { type SharedLimit, scaleOf, toWidestLimit } from '../protocol/shared-limit.ts';
 import { FallbackAllowance, IDLE_MS, type SavedAllowance } from './fallback-allowance.ts';
 import { spentAhead } from './saved-share.ts';
 
@@ -41,7 +41,7 @@ export class EqualAllowance {
   constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
     this.held = new FallbackAllowance(nextSession);
     this.rule = rule;
-    this.limit = toSharedLimit(rule);
+    this.limit = toWidestLimit(rule);
     this.#outageSinceMs = nowMs - LONGEST_OUTAGE_MS;
   }
 
@@ -51,7 +51,7 @@ export class EqualAllowance {
 
   reshape(rule: LimitRule): void {
     this.rule = rule;
-    this.limit = toSharedLimit(rule);
+    this.limit = toWidestLimit(rule);
   }
 
   /** Records a call. Returns whether the owner must be notified: answers to an idle sidecar are valid for longer. */
@@ -63,7 +63,9 @@ export class EqualAllowance {
   }
 
   /** Records the units spent since the disconnection from a bucket whose share is not saved. */
-  spentAlone(units: number): void {
+  spentAlone(spent: number, limit: SharedLimit): void {
+    // The owner scales it back, for each bucket.
+    const units = Math.ceil(spent / (scaleOf(limit, this.limit) || 1));
     if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
   }
 

@@ -2,6 +2,7 @@
 // sidecar has. It shows somewhat less, so that most calls and answers need no write.
 
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
+import { isFixedPart } from '../../call/custom-parts.ts';
 import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
@@ -22,6 +23,8 @@ export type ShareState = SavedAllowance & {
   readonly spent: number;
   /** For a budget: the end of the period that the units belong to. */
   readonly periodEndMs: number;
+  /** The size of the whole bucket when the units were leased. Earlier versions did not save it. */
+  readonly burst?: number;
 };
 
 export type SavedShare = ShareState & {
@@ -48,6 +51,7 @@ export function spentAhead(units: number): number {
 export function isTooMuch(saved: ShareState | undefined, state: ShareState): boolean {
   if (state.spent > (saved?.spent ?? 0)) return true;
   if (saved === undefined) return false;
+  if (saved.level > 0 && (saved.burst ?? 0) < (state.burst ?? 0)) return true;
   return saved.part > state.part || saved.level > Math.max(0, state.level) || saved.goodMs < state.goodMs;
 }
 
@@ -56,6 +60,7 @@ export function isTooLittle(saved: ShareState | undefined, ahead: ShareState): b
   if (saved === undefined) return ahead.part + ahead.level > 0;
   const isOther =
     saved.spent > 2 * ahead.spent || saved.goodMs > ahead.goodMs || saved.periodEndMs !== ahead.periodEndMs;
+  if (saved.burst !== ahead.burst) return true;
   return isOther || 2 * saved.part < ahead.part || saved.level < SAVED_FRACTION * ahead.level;
 }
 
@@ -72,6 +77,8 @@ export function callFor(
   { tenant, agent, pod }: Self,
 ): Call | undefined {
   const [, , verifiedUser = '', ...values] = bucket;
+  const named = rule.per.map((part, at) => [part, values[at] ?? UNKNOWN] as const);
+  const custom = named.filter(([part]) => !isFixedPart(part));
   const call = {
     agent,
     user: verifiedUser || UNKNOWN,
@@ -80,7 +87,8 @@ export function callFor(
     tool: UNKNOWN,
     model: UNKNOWN,
     upstream: UNKNOWN,
-    ...Object.fromEntries(rule.per.map((part, at) => [part, values[at] ?? UNKNOWN])),
+    ...Object.fromEntries(named.filter(([part]) => isFixedPart(part))),
+    ...(custom.length > 0 && { keys: Object.fromEntries(custom) }),
     tenant,
     pod,
   };

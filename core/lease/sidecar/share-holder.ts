@@ -12,7 +12,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { CROWDED_FORGET_MS, FORGET_MS } from '../protocol/shared-limit.ts';
+import { CROWDED_FORGET_MS, FORGET_MS, isLeasable } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { callFor, type SavedShare, type Self } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
@@ -36,7 +36,7 @@ export type SavedShares = {
 
 /** The tables that the holders of all shards have in common. */
 export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
-  readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf'>;
+  readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf' | 'ruleAt'>;
   /** By slot. */
   readonly shares: (Share | undefined)[];
   readonly slotShares: Map<Slot, SlotShare>;
@@ -79,6 +79,7 @@ export class ShareHolder {
     this.#context = {
       buckets: tables.buckets,
       standings: tables.standings,
+      keys: tables.keys,
       nextSession: () => ++this.#lastSession,
       persists: () => this.#save !== undefined,
       hurry: () => {
@@ -86,7 +87,7 @@ export class ShareHolder {
       },
       saveNow: (nowMs) => this.#write(nowMs),
     };
-    this.slots = new SlotHolder({ ...this.#context, keys: tables.keys, slotShares: tables.slotShares });
+    this.slots = new SlotHolder({ ...this.#context, slotShares: tables.slotShares });
   }
 
   /** Must a report be sent now? */
@@ -101,7 +102,6 @@ export class ShareHolder {
 
   /** Applies the shard's active rates and budgets. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const before = new Map(Array.from(this.#limits.values(), (equal) => [equal, equal.limit]));
     for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
     this.#setLimits(
       rules.map(
@@ -109,10 +109,8 @@ export class ShareHolder {
       ),
     );
     for (const share of this.#all) {
-      const { rule, limit } = share.equal;
-      const { burst, perMs } = before.get(share.equal) ?? limit;
-      if (!this.#limits.has(rule.id)) this.#close(share, nowMs);
-      else if (burst !== limit.burst || perMs !== limit.perMs) share.reshape(nowMs);
+      if (this.#limits.has(share.equal.rule.id)) share.reshape(nowMs);
+      else this.#close(share, nowMs);
     }
   }
 
@@ -120,7 +118,9 @@ export class ShareHolder {
   open({ rule, slot, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
     const equal = this.#limits.get(rule.id);
     if (!this.#isOn || equal === undefined) return undefined;
-    const of = { rule: rule.id, call: toSharedCall(call) };
+    // An override of 0 makes a strict rate a window log.
+    if (!isLeasable(this.#tables.keys.ruleAt(equal.rule, slot))) return undefined;
+    const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     const hasRoom =
       this.#shares.size < REPORT_BOUNDS.shares && this.#textLength + lengthOf(of) <= REPORT_BOUNDS.shareText;
     const usesAllowance = equal.held.allowance > 0 && (isAlone || nowMs >= equal.held.goodUntilMs);

@@ -21,6 +21,11 @@ export class ShareTotals {
   #sent: { readonly report: ShareReport; readonly refundSinceMs: number }[] = [];
   #known: ShareReport | undefined;
 
+  /** The number of the last report; 0 for none. */
+  get seq(): number {
+    return this.#last?.seq ?? 0;
+  }
+
   /** The largest call that the owner has acknowledged; undefined before its first answer. */
   get largestKnown(): number | undefined {
     return this.#known?.largest;
@@ -69,7 +74,7 @@ export class ShareTotals {
       this.#refundSinceMs,
     );
     return {
-      seq: (this.#last?.seq ?? 0) + 1,
+      seq: this.seq + 1,
       level,
       leasedTotal: this.leased,
       returned: this.returned,

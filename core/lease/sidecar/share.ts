@@ -3,9 +3,13 @@
 // - The bucket refills only at the fallback allowance, and only after the owner's answers have expired.
 // - Until then, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
 // - The saved state is lowered before a call spends units that it shows.
+// - When the bucket's amount falls by d, d units of the share are frozen until the owner has answered a later report.
+//   So all shares together fall by d at least, or to 0, whether or not their sidecars are connected.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
+import type { KeyTable } from '../../key/key-table.ts';
+import type { LimitRule } from '../../policy/plan.ts';
 import type { Standings } from '../../view/standing.ts';
 import {
   type BucketOfCall,
@@ -15,6 +19,7 @@ import {
   UNREPORTED_FRACTION,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
+import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { FallbackAllowance, IDLE_MS } from './fallback-allowance.ts';
 import {
@@ -41,6 +46,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 export type ShareContext = {
   readonly buckets: BucketTable;
   readonly standings: Standings;
+  readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
   readonly nextSession: () => number;
   /** Is state saved for the next start? */
   persists(): boolean;
@@ -76,6 +82,12 @@ export class Share {
   readonly held: FallbackAllowance;
   calledAtMs: number;
   readonly #context: ShareContext;
+  /** The rule and its numbers, with the amount of this bucket. */
+  #rule: LimitRule;
+  #limit: SharedLimit;
+  /** The units that may not be spent, and the number of the last report before the amount fell. */
+  #frozen = 0;
+  #frozenSeq = 0;
   /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
@@ -100,6 +112,8 @@ export class Share {
     this.held = new FallbackAllowance(context.nextSession);
     this.equal = equal;
     this.name = name;
+    this.#rule = context.keys.ruleAt(equal.rule, name.slot);
+    this.#limit = toSharedLimit(this.#rule);
     this.calledAtMs = nowMs;
   }
 
@@ -114,7 +128,7 @@ export class Share {
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
     // Larger calls can never fit.
-    if (units > this.equal.limit.burst) return;
+    if (units > this.#limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
     this.#largest = units;
@@ -126,7 +140,7 @@ export class Share {
     if (nowMs >= this.held.goodUntilMs) this.#fallBackIfExpired(nowMs);
     if (this.#fallback !== undefined) this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (level < units) return this.#isShortLocally(units, nowMs);
+    if (this.#usableOf(level) < units) return this.#isShortLocally(units, nowMs);
     if (!this.#maySpend(units, level)) {
       this.#hurry();
       return false;
@@ -140,11 +154,9 @@ export class Share {
     this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (level >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
+    if (this.#usableOf(level) >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
     const fillsAtMs = this.#fillsAtMs(units, nowMs);
-    return fillsAtMs === NEVER && this.#fallback !== undefined && !this.equal.limit.isBudget
-      ? nowMs
-      : fillsAtMs;
+    return fillsAtMs === NEVER && this.#fallback !== undefined && !this.#limit.isBudget ? nowMs : fillsAtMs;
   }
 
   /** Units that may be spent. Negative if the share is in debt. */
@@ -195,18 +207,19 @@ export class Share {
     this.#fallBackIfExpired(nowMs);
     if (!this.held.take(answer, nowMs)) return;
     this.reconnect(nowMs);
-    if (!this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
+    if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
     this.#add(answer.leasedTotal - this.#totals.leased);
     this.#answer = answer;
     this.#totals.leased = answer.leasedTotal;
     this.#periodEndMs = answer.periodEndMs;
     this.#hasOwed = false;
+    if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
     this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
     this.#round.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
-    if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
+    if (returned > 0 && (answer.share === 0 || this.#limit.isSlow)) this.#hurry();
     this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
     this.#expect();
   }
@@ -218,20 +231,28 @@ export class Share {
     const { sinceMs, allowance, burst, level } = this.#fallback;
     this.#fallback = undefined;
     this.#hurry();
-    if (this.equal.limit.isBudget) return;
-    const refilled = Math.floor(Math.min(burst, allowance * this.equal.limit.perMs * (nowMs - sinceMs)));
+    if (this.#limit.isBudget) return;
+    const refilled = Math.floor(Math.min(burst, allowance * this.#limit.perMs * (nowMs - sinceMs)));
     this.#totals.refilled += refilled;
     // Under `Open` the bucket held the whole limit. Keeping that would exceed the limit after the outage too.
-    if (this.equal.limit.failureMode === 'Open')
-      this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
-    this.#setBucket(0, this.equal.limit.burst, nowMs);
+    if (this.#limit.failureMode === 'Open') this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
+    this.#setBucket(0, this.#limit.burst, nowMs);
   }
 
-  /** Applies the limit's new numbers. */
+  /** Follows an edit of the rule. */
   reshape(nowMs: number): void {
-    if (this.#fallback === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
-    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
-    else if (this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
+    const before = this.#limit;
+    this.#rule = this.#context.keys.ruleAt(this.equal.rule, this.name.slot);
+    this.#limit = toSharedLimit(this.#rule);
+    const { burst, perMs, isBudget } = this.#limit;
+    if (burst === before.burst && perMs === before.perMs) return;
+    this.#frozen = Math.max(0, this.#frozen + before.burst - burst);
+    this.#frozenSeq = this.#totals.seq;
+    this.#hurry();
+    // A budget returns nothing unasked: if the owner has changed, the units would be lost for the period.
+    if (this.#fallback === undefined && !isBudget) this.#giveBack(burst, nowMs);
+    if (this.#fallback !== undefined && !isBudget) this.#shape(this.#fallback, nowMs);
+    else if (this.#hasBucket) this.#setBucket(0, burst + this.#frozen, nowMs);
     this.#denied.untilMs = 0;
     this.#round.end();
   }
@@ -256,8 +277,7 @@ export class Share {
   /** Is it the same as a new share? It is if it is full and has been unused for the fill time of the whole bucket. */
   isAsNew(nowMs: number): boolean {
     return (
-      nowMs - this.calledAtMs >= this.equal.limit.fillMs &&
-      this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
+      nowMs - this.calledAtMs >= this.#limit.fillMs && this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
     );
   }
 
@@ -265,22 +285,23 @@ export class Share {
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
-    this.#context.buckets.endShare(this.name.slot, this.equal.rule.shape);
+    this.#context.buckets.endShare(this.name.slot, this.#rule.shape);
     this.#context.standings.setElsewhere(this.name.slot, undefined);
     return report;
   }
 
   /** Restores the state that an earlier process saved. */
   resume(saved: ShareState, nowMs: number): void {
-    const { isBudget, burst } = this.equal.limit;
+    const { isBudget, burst } = this.#limit;
     // The owner never takes back a saved share of a budget, so it can be spent at once.
     this.held.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
     this.#totals.leased = saved.level + (isBudget ? saved.spent : 0);
     this.#totals.refilled = isBudget ? 0 : saved.spent;
-    this.#setBucket(0, burst, nowMs);
-    this.#add(Math.min(saved.level, burst));
+    this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
+    this.#setBucket(0, burst + this.#frozen, nowMs);
+    this.#add(Math.min(saved.level, burst + this.#frozen));
     this.#expect();
   }
 
@@ -289,7 +310,7 @@ export class Share {
     if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
     this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
-    this.#add(this.#answer?.elsewhere ?? this.equal.limit.burst);
+    this.#add(this.#answer?.elsewhere ?? this.#limit.burst);
     this.#shape(this.#fallback, nowMs);
   }
 
@@ -300,14 +321,14 @@ export class Share {
 
   /** Would a restart from the saved state take much less? */
   maySave(nowMs: number): boolean {
-    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.equal.limit));
+    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#limit));
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(nowMs: number): SavedShare | undefined {
-    const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
+    const ahead = aheadOf(this.#stateAt(nowMs), this.#limit);
     this.#saved = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
-    return this.#saved && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
+    return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toWholeCall(this.name.of.call)) };
   }
 
   get #allowance(): number {
@@ -332,11 +353,12 @@ export class Share {
       level,
       spent: this.#spentAlone(level),
       periodEndMs: this.#periodEndMs,
+      burst: this.#limit.burst + this.#frozen,
     };
   }
 
   #spentAlone(level: number): number {
-    const { isBudget, isSlow } = this.equal.limit;
+    const { isBudget, isSlow } = this.#limit;
     if (isBudget) return this.#fallback === undefined ? 0 : this.#totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
     // Refilled units that are saved count as spent, because the next process will spend them.
@@ -349,15 +371,19 @@ export class Share {
     else if (level - units >= (this.#saved?.level ?? 0)) return;
     if (!this.#context.persists()) return;
     this.#charging = units;
-    if (this.name.isExtra) this.equal.spentAlone(this.#spentAlone(level));
+    if (this.name.isExtra) this.equal.spentAlone(this.#spentAlone(level), this.#limit);
     if (this.name.isExtra ? this.equal.mustSave : this.mustSave(nowMs)) this.#context.saveNow(nowMs);
     this.#charging = 0;
   }
 
+  /** The level without its frozen units. */
+  #usableOf(level: number): number {
+    return Math.min(level, Math.max(0, level - this.#frozen));
+  }
+
   #isShortLocally(units: number, nowMs: number): boolean {
     // More of a budget may be left elsewhere, so never report it as used up.
-    if (this.#fallback !== undefined)
-      return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
+    if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
     this.#round.take(nowMs);
@@ -368,7 +394,7 @@ export class Share {
 
   /** Bounds the unacknowledged use of a budget. If this sidecar dies, the owner leases the rest to others. */
   #maySpend(units: number, level: number): boolean {
-    if (!this.equal.limit.isBudget || this.#fallback !== undefined || units === 0) return true;
+    if (!this.#limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.#totals.largestKnown;
     return (
       largest !== undefined &&
@@ -378,16 +404,16 @@ export class Share {
 
   /** When the allowance of a lightly used limit will have refilled `units`. NEVER unless soon after it starts. */
   #fillsAtMs(units: number, nowMs: number): number {
-    const perMs = this.#allowance * this.equal.limit.perMs;
-    const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.levelAt(nowMs)) / perMs;
-    const isWorthIt = this.#isCalm && units <= this.#largest && this.equal.limit.failureMode !== 'Open';
+    const perMs = this.#allowance * this.#limit.perMs;
+    const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.#usableOf(this.levelAt(nowMs))) / perMs;
+    const isWorthIt = this.#isCalm && units <= this.#largest && this.#limit.failureMode !== 'Open';
     return isWorthIt && atMs <= this.#fallbackAtMs + FILLING_MS ? atMs : NEVER;
   }
 
   /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
   #owe(units: number, nowMs: number): void {
-    const { limit, isAnswered } = this.equal;
-    const mayOwe = limit.failureMode === 'Share' && isAnswered && this.#isCalm && !this.#hasOwed;
+    const limit = this.#limit;
+    const mayOwe = limit.failureMode === 'Share' && this.equal.isAnswered && this.#isCalm && !this.#hasOwed;
     const level = this.levelAt(nowMs);
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
     if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
@@ -401,7 +427,7 @@ export class Share {
     this.held.expire(nowMs);
     const sinceMs = this.#fallbackAtMs;
     if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
-    const { isBudget, failureMode } = this.equal.limit;
+    const { isBudget, failureMode } = this.#limit;
     const allowance = this.#allowance;
     if (failureMode === 'Open') this.takeOver(nowMs);
     if (failureMode === 'Open' || (allowance === 0 && !isBudget)) return;
@@ -411,8 +437,12 @@ export class Share {
 
   /** Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call. */
   #shape(fallback: Fallback, fromMs: number): void {
-    const { burst, isBudget, failureMode } = this.equal.limit;
+    const { burst, isBudget, failureMode } = this.#limit;
     if (isBudget) return;
+    // No answer will come, and the allowance must be usable.
+    const level = this.levelAt(fromMs);
+    this.#add(this.#usableOf(level) - level);
+    this.#frozen = 0;
     fallback.burst = Math.min(burst, Math.max(Math.floor(fallback.allowance * burst), this.#largest));
     if (failureMode === 'Open') this.#setBucket(1, burst, fromMs);
     else this.#setBucket(fallback.allowance, fallback.burst, fromMs);
@@ -422,13 +452,13 @@ export class Share {
   #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
-    buckets.setShare(this.name.slot, { milliPerS: 1e6 * fraction * this.equal.limit.perMs, burst }, fromMs);
+    buckets.setShare(this.name.slot, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 
   /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
-    const milliPerS = 1e6 * (this.#allowance || 1) * this.equal.limit.perMs;
+    const milliPerS = 1e6 * (this.#allowance || 1) * this.#limit.perMs;
     this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
   }
 

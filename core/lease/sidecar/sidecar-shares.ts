@@ -12,8 +12,8 @@ import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables & LimitTables;
   readonly #holders = new Map<number, ShareHolder>();
-  /** By active rule that can be leased. */
-  readonly #byRule = new Map<LimitRule, ShareHolder>();
+  /** By the id of each active rule that can be leased. */
+  readonly #byRule = new Map<string, ShareHolder>();
   /** The levels of a call's buckets before it is settled. */
   readonly #levels: number[] = [];
 
@@ -32,9 +32,9 @@ export class SidecarShares implements SharedBuckets {
     const own = rules.filter((rule) => rule.shared && rule.isDelegated !== true);
     const leasable = own.filter((rule) => isLeasable(rule) || hasLeasableSlots(rule));
     this.#byRule.clear();
-    for (const rule of leasable) this.#byRule.set(rule, this.of(shardOf(rule)));
+    for (const rule of leasable) this.#byRule.set(rule.id, this.of(shardOf(rule)));
     for (const holder of this.#holders.values()) {
-      const ofShard = leasable.filter((rule) => this.#byRule.get(rule) === holder);
+      const ofShard = leasable.filter((rule) => this.#byRule.get(rule.id) === holder);
       holder.apply(ofShard.filter(isLeasable), nowMs);
       holder.slots.apply(ofShard.filter(hasLeasableSlots));
     }
@@ -44,11 +44,11 @@ export class SidecarShares implements SharedBuckets {
   isLocal(rule: LimitRule, slot: Slot, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
     if (rule.shape.windowMs === 0) {
       // Keys that share an overflow bucket here may have buckets of their own at the owner.
-      const holder = this.#tables.keys.isOverflow(slot) ? undefined : this.#byRule.get(rule);
+      const holder = this.#tables.keys.isOverflow(slot) ? undefined : this.#byRule.get(rule.id);
       return holder?.slots.isLocal({ rule, slot, call }, unitsOf(rule, cost), nowMs) === true;
     }
     const share =
-      this.#tables.shares[slot] ?? this.#byRule.get(rule)?.open({ rule, slot, call }, false, nowMs);
+      this.#tables.shares[slot] ?? this.#byRule.get(rule.id)?.open({ rule, slot, call }, false, nowMs);
     if (share === undefined) return false;
     const units = unitsOf(rule, cost);
     if (isNew) share.count(units, nowMs);

@@ -40,7 +40,7 @@ export class SlotHolder {
       if (!this.#rules.has(id)) share.recall();
       // Even if it is leased no more: the bucket gets this shape when the share closes.
       const rule = this.#context.keys.ruleOf(id);
-      if (rule !== undefined) share.reshape(rule);
+      if (rule !== undefined) share.reshape(this.#context.keys.ruleAt(rule, share.name.slot));
     }
   }
 
@@ -105,7 +105,7 @@ export class SlotHolder {
     // Calls that `failureMode: Open` has allowed hold no leased slots.
     if (this.#ownerLeases === false || this.#context.buckets.isOpen(slot)) return undefined;
     if (this.#shares.size >= REPORT_BOUNDS.slotShares) return undefined;
-    const of = { rule: rule.id, call: toSharedCall(call) };
+    const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     if (this.#textLength + lengthOf(of) > REPORT_BOUNDS.slotText) return undefined;
     this.#lastNumber += 1;
     this.#textLength += lengthOf(of);

@@ -4,7 +4,6 @@
 // - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
-import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import {
   type BucketOfCall,
@@ -17,8 +16,7 @@ import type { ShareContext } from './share.ts';
 /** The shortest time between two reports that only update the owner's view, or repeat an unanswered one. */
 const REPORT_MS = 500;
 
-export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'hurry'> & {
-  readonly keys: Pick<KeyTable, 'ruleOf'>;
+export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'keys' | 'hurry'> & {
   /** The open shares of all shards, by bucket. */
   readonly slotShares: Map<Slot, SlotShare>;
 };

@@ -131,7 +131,7 @@ export class ReservingCall implements SharedGrant {
     const { call, cost, output, metering, isPatient, isHeldFirst, callerHash } = this.#options.request;
     const wanted = {
       rules: part.rules.map(({ id }) => id),
-      call: toSharedCall(call),
+      call: toSharedCall(call, part.rules),
       cost,
       sums: sumsOf(part.rules, call),
       output,

@@ -116,6 +116,7 @@ function isEqualAllowance(saved: unknown): saved is SavedEqualAllowance {
 function isShare(saved: unknown): saved is SavedShare {
   if (!isMap(saved) || !hasAllowance(saved) || !isWhole(saved.level) || !isWhole(saved.periodEndMs))
     return false;
+  if (saved.burst !== undefined && !isWhole(saved.burst)) return false;
   return Array.isArray(saved.bucket) && saved.bucket.every((value) => typeof value === 'string');
 }
 
