@@ -119,11 +119,14 @@ describe('a user token', () => {
     const { check } = await open();
     const text = await token();
     const checked = await check(text);
-    expect(checked).toMatchObject({ kind: 'refused', detail: expect.stringContaining(`The user token ${reason}`) });
+    expect(checked).toMatchObject({
+      kind: 'refused',
+      detail: expect.stringContaining(`The user token ${reason}`),
+    });
     expect(JSON.stringify(checked)).not.toContain(text.split('.')[1] || 'nothing');
   });
 
-  it.each<[string, Partial<SidecarSettings>, Record<string, string>, TokenCheck]>([
+  it.each<[string, Partial<SidecarSettings>, Record<string, string>, Partial<TokenCheck>]>([
     ['issuer', { userIssuer: 'us' }, { iss: 'us' }, { kind: 'verified', user: 'alice' }],
     [
       'issuer',
