@@ -1,8 +1,10 @@
 // One sidecar and the owners of one shard, one after the other, where a test says what is lost and who dies when.
 
+import type { Call } from '../../../core/call/call.ts';
 import type { Unit } from '../../../core/call/unit.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import type { Draw, DrawReply } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -11,6 +13,9 @@ import { costOf, createCall } from '../sample-rules.ts';
 
 /** Longer than an owner waits before it grants anything. */
 const SETTLED_MS = 2_000;
+
+/** Answers a draw at once; undefined if the draw fails. */
+type Hub = (draw: Draw) => DrawReply | undefined;
 
 /** Begins with an owner that grants. */
 export class OneSidecar {
@@ -24,6 +29,9 @@ export class OneSidecar {
   appliesPolicies = true;
   /** How often the sidecar had to adopt a new session. */
   sessions = 0;
+  /** The call of the next requests. */
+  call: Call = createCall();
+  readonly #hub: Hub | undefined;
   #rules: readonly LimitRule[];
   #revision = 1;
   #appliedRevision = 1;
@@ -32,10 +40,19 @@ export class OneSidecar {
   #session = '';
   #nowMs = 0;
 
-  constructor(rules: readonly LimitRule[]) {
+  constructor(rules: readonly LimitRule[], hub?: Hub) {
+    this.#hub = hub;
     this.#rules = rules;
     this.#owner = this.#takeOver([], undefined);
     this.pass(SETTLED_MS);
+  }
+
+  get owner(): ShardOwner {
+    return this.#owner;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   /** Reserves a call under one rule, or under several. */
@@ -48,7 +65,7 @@ export class OneSidecar {
     return this.client.reserve(
       {
         rules: [rules].flat().map(({ id }) => id),
-        call: createCall(),
+        call: this.call,
         metering: 'complete',
         maxHoldMs,
         isHeldFirst,
@@ -91,6 +108,12 @@ export class OneSidecar {
     return answers;
   }
 
+  /** Lets so much time pass at once. */
+  skip(ms: number): void {
+    this.#nowMs += ms;
+    this.#owner.wake(this.#nowMs, this.#nowMs);
+  }
+
   #takeOver(expected: readonly string[], handedOver: readonly UseRecord[] | undefined): ShardOwner {
     const start = {
       shard: 0,
@@ -99,6 +122,7 @@ export class OneSidecar {
       saved: this.disk.records,
       handedOver,
       expected: new Set(expected),
+      chunks: this.#hub && ({ kind: 'cluster', id: `owner${this.#epoch}` } as const),
     };
     const owner = new ShardOwner(start, { nowMs: this.#nowMs, wallMs: this.#nowMs });
     this.#apply(owner);
@@ -109,10 +133,20 @@ export class OneSidecar {
     owner.apply({ revision: this.#revision, rules: this.#rules, tools: [] }, this.#nowMs);
   }
 
+  #draw(): void {
+    const { holder } = this.#owner;
+    const draw = holder?.takeDraw(this.#nowMs);
+    if (draw === undefined) return;
+    const reply = this.#hub?.(draw);
+    if (reply === undefined) holder?.failed(this.#nowMs);
+    else holder?.take(reply, this.#nowMs);
+  }
+
   #talk(): ReserveReply[] {
     if (this.appliesPolicies) this.#appliedRevision = this.#revision;
     const report = this.client.takeReport(this.#appliedRevision, this.#nowMs);
     if (report !== undefined) this.#owner.take('s', report, this.#nowMs);
+    this.#draw();
     this.#owner.wake(this.#nowMs, this.#nowMs);
     const due = this.#owner.takeDueUse();
     if (due !== undefined && this.isStoreAway) this.#owner.useNotSaved(this.#nowMs);

@@ -1,0 +1,320 @@
+import { describe, expect, it } from 'vitest';
+import { bucketOfCall } from '../../../../core/budgets/budget-name.ts';
+import {
+  type ChunkAnswer,
+  type ChunkReport,
+  type Draw,
+  type DrawReply,
+  MOST_CHUNKS,
+} from '../../../../core/lease/protocol/chunk-messages.ts';
+import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messages.ts';
+import type { LimitRule } from '../../../../core/policy/plan.ts';
+import { createCall, createRule } from '../../sample-rules.ts';
+import { OneSidecar } from '../one-sidecar.ts';
+
+const HOUR_MS = 3_600_000;
+const UNAVAILABLE = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
+const EXHAUSTED = { kind: 'refused', reason: 'BUDGET_EXHAUSTED' };
+
+function budgetOf(limit: number, given: Partial<LimitRule> = {}): LimitRule {
+  const calendar = { period: 'Hour', timeZone: 'UTC' } as const;
+  const shape = { capacity: limit, limit, windowMs: Number.POSITIVE_INFINITY, calendar };
+  return createRule({ shape, reserve: 'Strict', spansClusters: true, ...given });
+}
+
+const budget = budgetOf(1_000);
+
+/** One cluster, and a hub that leases what is wanted as long as `free` lasts. */
+class Cluster {
+  readonly draws: Draw[] = [];
+  readonly world: OneSidecar;
+  free = 1_000;
+  session = 'first';
+  isCut = false;
+  /** Replaces fields of each answer. */
+  fields: Partial<ChunkAnswer> = {};
+  /** Goes into the next reply. */
+  unasked: ChunkAnswer[] = [];
+  answer: ChunkAnswer | undefined;
+
+  constructor(rules: readonly LimitRule[] = [budget]) {
+    this.world = new OneSidecar(rules, (draw) => this.#reply(draw));
+  }
+
+  get reports(): ChunkReport[] {
+    return this.draws.flatMap(({ chunks }) => chunks);
+  }
+
+  /** Makes one call, and ends it if it is granted. */
+  call(units: number, rule = budget, ms = 200): ReserveReply | undefined {
+    const id = this.world.ask(rule, { Requests: units });
+    const answer = this.world.pass(ms).find((each) => each.id === id);
+    if (answer?.kind === 'granted') this.world.client.end(id, undefined);
+    return answer;
+  }
+
+  /** The units that calls of 1 get until one is not granted. */
+  drain(rule = budget): number {
+    let units = 0;
+    while (this.call(1, rule)?.kind === 'granted') units += 1;
+    return units;
+  }
+
+  #reply(draw: Draw): DrawReply | undefined {
+    if (this.isCut) return undefined;
+    this.draws.push(draw);
+    const answers = draw.chunks.map(({ level, debt, wanted, lacking: _, ...report }) => {
+      const more = Math.max(0, Math.min(wanted - level, this.free - debt));
+      this.free -= more + debt;
+      const leasedTotal = report.leasedTotal + debt + more;
+      const most = Math.max(report.most, level + more);
+      const rest = { leasedBefore: 0, share: wanted, elsewhere: Math.max(0, this.free) };
+      return { ...report, leasedTotal, most, ...rest, ...this.fields };
+    });
+    this.answer = answers.at(-1) ?? this.answer;
+    return { session: this.session, chunks: [...answers, ...this.unasked.splice(0)] };
+  }
+}
+
+describe('a call under a budget over all clusters', () => {
+  it('waits for a chunk of five calls, and the next ones need no hub', () => {
+    const cluster = new Cluster();
+    expect(cluster.call(10)).toMatchObject({ kind: 'granted' });
+    expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, lacking: 10, wanted: 45 });
+    cluster.isCut = true;
+    expect(cluster.drain()).toBe(1_000 - cluster.free - 10);
+  });
+
+  it('is denied as unavailable beyond the chunk of a cluster that is cut off, until the hub is back', () => {
+    const cluster = new Cluster();
+    cluster.isCut = true;
+    expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
+    cluster.isCut = false;
+    cluster.world.pass(1_000);
+    expect(cluster.call(1)).toMatchObject({ kind: 'granted' });
+  });
+
+  it('is denied as unavailable in a cluster without a hub', () => {
+    const world = new OneSidecar([budget]);
+    world.ask(budget, { Requests: 1 });
+    expect(world.pass(50)).toMatchObject([UNAVAILABLE]);
+  });
+
+  it('waits three seconds at most for units that are elsewhere', () => {
+    const cluster = new Cluster();
+    cluster.free = 0;
+    cluster.fields = { elsewhere: 500 };
+    expect(cluster.call(1, budget, 2_900)).toBeUndefined();
+    expect(cluster.world.pass(200)).toMatchObject([UNAVAILABLE]);
+  });
+
+  it('is denied at once if the hub refuses the budget', () => {
+    const cluster = new Cluster();
+    cluster.fields = { refusal: 'unknown' };
+    expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
+  });
+
+  it.each([20, 1_000])("gets the hub's amount, if the cluster's own limit is %i", (limit) => {
+    const own = budgetOf(limit);
+    const cluster = new Cluster([own]);
+    cluster.free = 60;
+    expect(cluster.drain(own)).toBe(60);
+    expect(cluster.call(1, own)).toMatchObject(EXHAUSTED);
+    cluster.world.owner.wake(HOUR_MS, HOUR_MS);
+    expect([...cluster.world.owner.standingsByKey(own, HOUR_MS)]).toMatchObject([
+      { standing: { remaining: limit } },
+    ]);
+  });
+
+  it('is told what all clusters have left', () => {
+    const cluster = new Cluster();
+    cluster.free = 700;
+    expect(cluster.call(10)).toMatchObject({ limits: [{ remaining: 690 }] });
+  });
+
+  it('draws again if its chunk was spent while another limit held it', () => {
+    const shape = { capacity: 1, limit: 0, windowMs: 0 };
+    const one = createRule({ limit: 'one', unit: 'Concurrency', shape, maxWaitMs: 9_000 });
+    const cluster = new Cluster([budget, one]);
+    const { world } = cluster;
+    const first = world.ask([budget, one], { Requests: 10, Concurrency: 1 });
+    world.pass(200);
+    const held = world.ask([budget, one], { Requests: 30, Concurrency: 1 }, 9_000);
+    world.pass(20);
+    cluster.unasked = [{ ...(cluster.answer as ChunkAnswer), share: 0 }];
+    cluster.fields = { share: 0 };
+    const before = world.pass(1_200);
+    cluster.fields = {};
+    world.client.end(first, undefined);
+    expect([...before, ...world.pass(500)]).toMatchObject([{ id: held, kind: 'granted' }]);
+  });
+
+  it("has a chunk for its key, with its key's override", () => {
+    const written = budgetOf(5, { per: ['agent'] });
+    const override = { key: { agent: 'big' }, untilMs: HOUR_MS, rule: budgetOf(500, { per: ['agent'] }) };
+    const rule = { ...written, overrides: [override] };
+    const cluster = new Cluster([rule]);
+    expect(cluster.call(2, rule)).toMatchObject({ kind: 'granted' });
+    cluster.world.call = createCall({ agent: 'big' });
+    expect(cluster.call(100, rule)).toMatchObject({ kind: 'granted' });
+    expect(cluster.reports.find(({ name }) => name.key.includes('big'))).toMatchObject({ lacking: 100 });
+    cluster.isCut = true;
+    cluster.world.call = createCall({ agent: 'other' });
+    expect(cluster.call(1, rule)).toMatchObject(UNAVAILABLE);
+  });
+});
+
+describe('a chunk', () => {
+  function begin(): Cluster {
+    const cluster = new Cluster();
+    cluster.call(10);
+    cluster.world.pass(2_000);
+    return cluster;
+  }
+
+  it('is returned on a recall, and reported as returned only once that is saved', () => {
+    const cluster = begin();
+    cluster.world.isStoreAway = true;
+    cluster.fields = { share: 0 };
+    cluster.unasked = [{ ...(cluster.answer as ChunkAnswer), share: 0 }];
+    cluster.world.pass(3_000);
+    expect(cluster.reports.filter(({ returned }) => returned > 0)).toEqual([]);
+    cluster.free = 0;
+    cluster.world.isStoreAway = false;
+    cluster.world.pass(200);
+    const { leasedTotal, returned, level } = cluster.reports.at(-1) as ChunkReport;
+    expect([leasedTotal - returned, level]).toEqual([10, 0]);
+  });
+
+  it('outlasts its owner, which loses at most a unit in 128 of it', () => {
+    const cluster = begin();
+    const held = 1_000 - cluster.free - 10;
+    cluster.isCut = true;
+    cluster.world.replaceOwner();
+    cluster.world.pass(2_000);
+    expect(cluster.drain()).toBe(held - Math.ceil(held / 128));
+  });
+
+  it('counts as used what the hub has leased to an earlier holder', () => {
+    const cluster = new Cluster();
+    cluster.fields = { leasedBefore: 100, returned: 30, leasedTotal: 107, share: 7, elsewhere: 0 };
+    expect(cluster.drain()).toBe(7);
+  });
+
+  it.each([
+    { holder: 'other' },
+    { periodEndMs: 2 * HOUR_MS },
+  ])('takes nothing from an answer with %o', (other) => {
+    const cluster = new Cluster();
+    cluster.fields = other;
+    expect(cluster.call(1, budget, 3_100)).toMatchObject(UNAVAILABLE);
+  });
+
+  it('is not spent once the override behind it has ended, even without the hub', () => {
+    const cluster = new Cluster();
+    cluster.fields = { untilMs: 5_000 };
+    cluster.call(10);
+    cluster.isCut = true;
+    expect(cluster.call(1)).toMatchObject({ kind: 'granted' });
+    cluster.world.pass(5_000 - cluster.world.nowMs);
+    expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
+  });
+
+  it('ends with its period, and the next one has another holder', () => {
+    const cluster = begin();
+    const { holder } = cluster.reports[0] as ChunkReport;
+    cluster.isCut = true;
+    cluster.world.skip(HOUR_MS);
+    expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
+    cluster.isCut = false;
+    cluster.draws.length = 0;
+    cluster.world.pass(1_100);
+    expect(cluster.reports[0]).toMatchObject({ periodEndMs: 2 * HOUR_MS, leasedTotal: 0, debt: 0 });
+    expect(cluster.reports[0]?.holder).not.toBe(holder);
+  });
+
+  it('is forgotten with its key, a day after the last call', () => {
+    const cluster = begin();
+    cluster.world.skip(25 * HOUR_MS);
+    cluster.world.pass(11_000);
+    expect([cluster.world.owner.bucketsOf('trusted'), cluster.world.disk.records]).toEqual([0, []]);
+  });
+
+  it('cannot be changed by a person in the cluster', () => {
+    const { world } = begin();
+    const bucket = bucketOfCall(budget, createCall());
+    const action = {
+      kind: 'add',
+      units: 5,
+      id: 'a',
+      bucket,
+      by: 'ann',
+      reason: '',
+      atMs: world.nowMs,
+    } as const;
+    expect(world.owner.changeBudget(action, false, world.nowMs)).toEqual({ outcome: 'at-hub' });
+  });
+});
+
+describe('a change of scope', () => {
+  const { spansClusters: _, ...local } = budget;
+
+  it('reports what was spent so far as debt', () => {
+    const cluster = new Cluster([local]);
+    cluster.call(300);
+    cluster.world.change([budget]);
+    cluster.world.pass(200);
+    expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, debt: 300 });
+  });
+
+  it('gives the cluster its own limit back, and the hub the rest of the chunk', () => {
+    const cluster = new Cluster();
+    cluster.call(10);
+    cluster.world.change([local]);
+    cluster.world.pass(2_000);
+    const { leasedTotal, returned } = cluster.reports.at(-1) as ChunkReport;
+    expect(leasedTotal - returned).toBe(10);
+    expect([cluster.call(990), cluster.call(1)]).toMatchObject([{ kind: 'granted' }, EXHAUSTED]);
+  });
+});
+
+describe('a new session of the hub', () => {
+  function listing(cluster: Cluster): Draw[] {
+    cluster.session += '+';
+    cluster.world.pass(32_000);
+    const draws = cluster.draws.filter(({ session }) => session === cluster.session);
+    return draws.slice(0, 1 + draws.findIndex(({ isComplete }) => isComplete));
+  }
+
+  it('is completed by a shard without such a budget', () => {
+    expect(listing(new Cluster([]))).toMatchObject([{ isComplete: true, chunks: [] }]);
+  });
+
+  it('gets every chunk in pages before it is complete', () => {
+    const rule = budgetOf(10, { per: ['agent'] });
+    const cluster = new Cluster([rule]);
+    cluster.free = 10_000;
+    for (let at = 0; at < 250; at++) {
+      cluster.world.call = createCall({ agent: `agent-${at}` });
+      cluster.world.ask(rule, { Requests: 1 });
+    }
+    expect(cluster.world.pass(2_000).filter(({ kind }) => kind === 'granted')).toHaveLength(250);
+    expect(listing(cluster).map(({ chunks }) => chunks.length)).toEqual([MOST_CHUNKS, MOST_CHUNKS, 50]);
+  });
+
+  it.each([
+    false,
+    true,
+  ])('gets the chunk of a removed rule until its period ends (new owner: %s)', (isNew) => {
+    const cluster = new Cluster();
+    cluster.call(10);
+    cluster.world.change([]);
+    if (isNew) cluster.world.replaceOwner();
+    const [report] = listing(cluster).flatMap(({ chunks }) => chunks);
+    expect(report).toMatchObject({ leasedTotal: 1_000 - cluster.free, wanted: 0, periodEndMs: HOUR_MS });
+    cluster.world.skip(HOUR_MS);
+    cluster.world.pass(1_000);
+    expect(cluster.reports.at(-1)).toMatchObject({ periodEndMs: 0 });
+    expect(listing(cluster)).toMatchObject([{ chunks: [] }]);
+  });
+});
