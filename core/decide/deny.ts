@@ -170,13 +170,6 @@ export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): 
   return { ...unavailable('OWNER_MISSING', callerHash, detail), violations };
 }
 
-/** Denies a call because its cluster has drawn too little of a budget over all clusters, and gets no more now. */
-export function denyUndrawn(callerHash: number): Denial {
-  const detail =
-    'A budget of this call is over all clusters, and its hub gives this cluster no more at the moment.';
-  return unavailable('OWNER_MISSING', callerHash, detail);
-}
-
 /** A denial of class UNAVAILABLE. The wait is jittered by caller. */
 export function unavailable(reason: Reason, callerHash: number, detail: string): Denial {
   return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };

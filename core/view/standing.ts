@@ -224,8 +224,8 @@ export class Standings {
     this.#denied.delete(slot);
   }
 
-  #leftOf({ shape }: LimitRule, slot: Slot): number {
-    const level = this.#buckets.levelOf(slot) + (shape.isDrawn ? this.outsideOf(slot) : 0);
+  #leftOf({ shape, spansClusters }: LimitRule, slot: Slot): number {
+    const level = this.#buckets.levelOf(slot) + (spansClusters ? this.outsideOf(slot) : 0);
     const elsewhere = this.#elsewhere.get(slot);
     return typeof elsewhere !== 'number'
       ? level

@@ -137,7 +137,7 @@ export class ChunkHolder {
       const chunk = this.#byName.get(toText(answer.name));
       if (chunk?.take(answer, nowMs)) this.#due.add(chunk);
     }
-    for (const [listed, report] of reports) this.#close(listed, report, nowMs);
+    for (const [listed, report] of reports) this.#close(listed, report);
     if (isComplete) this.#unlisted = undefined;
     if (session !== this.#session) this.#unlisted = new Set([...this.#chunks.values(), ...this.#records]);
     this.#session = session;
@@ -233,13 +233,14 @@ export class ChunkHolder {
   /** Undefined while the totals are not saved. */
   #reportOf(listed: Listed, waiting: number, nowMs: number): ChunkReport | undefined {
     if (!(listed instanceof HeldChunk)) return toReport(listed, this.#context.tables.buckets.wallMs(nowMs));
+    listed.follow(nowMs);
     return this.#durable.hasUnsavedChunks(listed.slot) ? undefined : listed.report(waiting, nowMs);
   }
 
-  #close(listed: Listed, report: ChunkReport, nowMs: number): void {
+  #close(listed: Listed, report: ChunkReport): void {
     if (!(listed instanceof HeldChunk)) {
       if (report.periodEndMs === 0) this.#records = this.#records.filter((record) => record !== listed);
-    } else if (listed.close(report, nowMs)) {
+    } else if (listed.close(report)) {
       this.#chunks.delete(listed.slot);
       this.#byName.delete(toText(listed.name));
       this.#forget(listed);

@@ -1,8 +1,7 @@
 // A cluster's chunk of one key of a budget: how much it wants, what it takes from an answer, and what it returns.
 // Invariants:
 // - Only free units are returned: none that a call has reserved, or that a sidecar holds.
-// - A chunk is for one period, and passes its holder on to later ones.
-//   What the hub has leased to another holder counts as used.
+// - A chunk is for one period, and passes its holder on to the next. What the hub leased to another counts as used.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Chunk } from '../../bucket/chunk.ts';
@@ -45,7 +44,7 @@ export class HeldChunk {
     this.#context = context;
     this.name = name;
     this.slot = slot;
-    this.#counted = this.#spent(nowMs);
+    this.#counted = this.#used - this.#shares;
     this.#usedAtMs = nowMs;
     const level = context.tables.buckets.levelOf(slot) + this.#shares;
     this.#use = new HourlyUse({ hourly: SLACK * Math.max(0, level), used: this.#counted }, nowMs);
@@ -55,17 +54,17 @@ export class HeldChunk {
   follow(nowMs: number): void {
     const { buckets, standings } = this.#context.tables;
     const periodEndMs = buckets.periodEndMs(this.slot);
+    const spent = this.#used - this.#shares;
     const last = buckets.chunkAt(this.slot);
-    if (buckets.isDrawn(this.slot) && last?.periodEndMs !== periodEndMs) {
+    if (this.#isDrawn && last?.periodEndMs !== periodEndMs) {
       // After a jump back, the same period may come again.
       const holder =
         last !== undefined && last.periodEndMs < periodEndMs ? last.holder : this.#context.nextHolder();
       this.#set({ holder, periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
       this.#answer = undefined;
-      this.#counted = this.#spent(nowMs);
+      this.#counted = spent;
       standings.setOutside(this.slot, undefined);
     }
-    const spent = this.#spent(nowMs);
     this.#use.add(spent - this.#counted, nowMs);
     if (spent !== this.#counted) this.#usedAtMs = nowMs;
     this.#counted = spent;
@@ -82,7 +81,7 @@ export class HeldChunk {
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     this.#usedAtMs = nowMs;
     this.#knownLevel = undefined;
-    return 2 * (this.#level(nowMs) - units) < (this.#answer?.share ?? 0);
+    return 2 * (this.#level - units) < (this.#answer?.share ?? 0);
   }
 
   /** Whether the hub could bring the chunk to `units`, by a fresh answer. */
@@ -91,21 +90,20 @@ export class HeldChunk {
     if (answer === undefined || nowMs >= answer.atMs + FRESH_MS) return 'possible';
     if (answer.refusal !== undefined) return 'refused';
     const outside = this.#context.tables.standings.outsideOf(this.slot);
-    return Math.max(0, this.#free(nowMs)) + outside < units ? 'used-up' : 'possible';
+    return Math.max(0, this.#free) + outside < units ? 'used-up' : 'possible';
   }
 
   /** Has the hub something to learn, or to take back? */
   isDue(nowMs: number): boolean {
-    const level = this.#level(nowMs);
-    const isExcess = this.#answer?.refusal === undefined && level > SLACK * this.#wanted(nowMs);
-    return level !== this.#knownLevel || isExcess;
+    if (this.#isOver || this.#level !== this.#knownLevel) return true;
+    return this.#answer?.refusal === undefined && this.#level > SLACK * this.#wanted(nowMs);
   }
 
   /** `waiting`: the cost of the calls that wait for the hub. */
   report(waiting: number, nowMs: number): ChunkReport {
     const { holder, leasedTotal, returned, most } = this.#chunk;
-    const debt = Math.max(0, -this.#free(nowMs));
-    const level = this.#level(nowMs) + debt;
+    const debt = Math.max(0, -this.#free);
+    const level = this.#level + debt;
     const lacking = Math.max(0, waiting + this.#shares - level);
     return {
       name: this.name,
@@ -122,19 +120,19 @@ export class HeldChunk {
   }
 
   /** The hub has taken this report. */
-  reported({ level, debt }: ChunkReport): void {
-    this.#knownLevel = level - debt;
+  reported({ periodEndMs, level, debt }: ChunkReport): void {
+    if (periodEndMs === this.#chunk.periodEndMs) this.#knownLevel = level - debt;
   }
 
   /** Applies an answer. True if the hub should get the next report at once, because units come back to it. */
   take(answer: ChunkAnswer, nowMs: number): boolean {
     const chunk = this.#chunk;
-    const isOfChunk = answer.holder === chunk.holder && answer.periodEndMs === chunk.periodEndMs;
-    if (isOfChunk || answer.refusal !== undefined) this.#answer = { ...answer, atMs: nowMs };
-    if (!isOfChunk || answer.refusal !== undefined || this.#isOver) return false;
+    if (answer.holder !== chunk.holder || answer.periodEndMs !== chunk.periodEndMs) return false;
+    this.#answer = { ...answer, atMs: nowMs };
+    if (answer.refusal !== undefined || this.#isOver) return false;
     const { buckets, standings, freed } = this.#context.tables;
     if (answer.leasedBefore > chunk.leasedTotal) {
-      const more = Math.max(0, answer.leasedBefore - answer.returned - this.#used(nowMs));
+      const more = Math.max(0, answer.leasedBefore - answer.returned - this.#used);
       buckets.chargeMore(this.slot, more);
       this.#counted += more;
     }
@@ -152,8 +150,8 @@ export class HeldChunk {
   }
 
   /** Ends the chunk if neither end has anything to remember after this report. Returns whether it did. */
-  close({ periodEndMs, wanted }: ChunkReport, nowMs: number): boolean {
-    const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used(nowMs) + wanted === 0;
+  close({ periodEndMs, wanted }: ChunkReport): boolean {
+    const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used + wanted === 0;
     // The hub sets `most` of the last period aside, until it accepts a report of this one.
     const isKnown = this.#answer !== undefined && this.#answer.refusal !== 'period';
     const isClosed = periodEndMs === 0 ? this.#isOver : isEmpty && isKnown;
@@ -163,6 +161,11 @@ export class HeldChunk {
 
   get #chunk(): Chunk {
     return this.#context.tables.buckets.chunkAt(this.slot) as Chunk; // `follow` has opened it.
+  }
+
+  /** False once the rule is removed, or no longer spans clusters. */
+  get #isDrawn(): boolean {
+    return this.#context.tables.keys.ruleOf(this.name.ruleId)?.spansClusters === true;
   }
 
   /** Only the chunk of a removed rule outlives its period. */
@@ -175,35 +178,30 @@ export class HeldChunk {
     return this.#context.tables.standings.elsewhereOf(this.slot);
   }
 
-  #used(nowMs: number): number {
-    return this.#context.tables.buckets.useOf(this.slot, nowMs).used;
+  get #used(): number {
+    return this.#context.tables.buckets.missingOf(this.slot);
   }
 
-  #spent(nowMs: number): number {
-    return this.#used(nowMs) - this.#shares;
+  /** Below 0 is debt. A removed rule makes none. */
+  get #free(): number {
+    if (this.#isDrawn) return this.#context.tables.buckets.levelOf(this.slot);
+    return this.#isOver ? 0 : Math.max(0, this.#chunk.leasedTotal - this.#chunk.returned - this.#used);
   }
 
-  /** Below 0 is debt. A budget that no longer spans clusters makes none. */
-  #free(nowMs: number): number {
-    const { buckets } = this.#context.tables;
-    if (buckets.isDrawn(this.slot)) return buckets.levelOf(this.slot);
-    return this.#isOver ? 0 : Math.max(0, this.#chunk.leasedTotal - this.#chunk.returned - this.#used(nowMs));
-  }
-
-  #level(nowMs: number): number {
-    return this.#free(nowMs) + this.#shares;
+  get #level(): number {
+    return this.#free + this.#shares;
   }
 
   #wanted(nowMs: number): number {
-    const isInUse = this.#context.tables.buckets.isDrawn(this.slot) && nowMs < this.#usedAtMs + FORGET_MS;
+    const isInUse = this.#isDrawn && nowMs < this.#usedAtMs + FORGET_MS;
     return isInUse ? Math.floor(mostOfBudget(this.#use, this.#typical, nowMs)) : 0;
   }
 
   /** Returns what exceeds `share` by more than the slack. True if there was such an excess. */
   #keepAtMost(share: number, nowMs: number): boolean {
-    const level = this.#level(nowMs);
+    const level = this.#level;
     if (level <= SLACK * share) return false;
-    const units = Math.max(0, Math.min(this.#free(nowMs), level - share));
+    const units = Math.max(0, Math.min(this.#free, level - share));
     const { standings } = this.#context.tables;
     standings.setOutside(this.slot, standings.outsideOf(this.slot) + units);
     if (units > 0) this.#set({ ...this.#chunk, returned: this.#chunk.returned + units });

@@ -5,7 +5,7 @@
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
-import { denyOwnerless, denyUndrawn, denyUnsaved } from '../../decide/deny.ts';
+import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
@@ -266,7 +266,7 @@ export class ReserveHandler {
       return undefined;
     }
     if (open.drawsUntilMs !== undefined)
-      return { kind: 'deny', denial: denyUndrawn(open.request.callerHash) };
+      return { kind: 'deny', denial: denyOwnerless([], open.request.callerHash) };
     const decision = this.#decider.ownerBuckets.keeping(forOthers, () =>
       this.#decider.decide(decideRequest, nowMs),
     );

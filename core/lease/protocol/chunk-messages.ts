@@ -23,7 +23,7 @@ export type ChunkReport = Omit<Chunk, 'untilMs'> & {
   readonly lacking: number;
 };
 
-/** The hub's answer about one chunk. With a `refusal`, its numbers mean nothing. */
+/** The hub's answer about one chunk. With a `refusal` it only repeats the name, holder and period. */
 export type ChunkAnswer = Omit<ChunkAccount, 'cluster' | 'spent'> &
   Pick<ShareAnswer, 'share' | 'elsewhere'> & {
     readonly name: BucketName;

@@ -220,7 +220,7 @@ describe('a chunk', () => {
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
   });
 
-  it('ends with its period, and the next one has another holder', () => {
+  it('ends with its period, and the next one has the same holder', () => {
     const cluster = begin();
     const { holder } = cluster.reports[0] as ChunkReport;
     cluster.isCut = true;
@@ -229,8 +229,16 @@ describe('a chunk', () => {
     cluster.isCut = false;
     cluster.draws.length = 0;
     cluster.world.pass(1_100);
-    expect(cluster.reports[0]).toMatchObject({ periodEndMs: 2 * HOUR_MS, leasedTotal: 0, debt: 0 });
-    expect(cluster.reports[0]?.holder).not.toBe(holder);
+    expect(cluster.reports[0]).toMatchObject({ holder, periodEndMs: 2 * HOUR_MS, leasedTotal: 0, debt: 0 });
+  });
+
+  it('has a new holder after the clock has jumped ahead and back, so that no lease is spent twice', () => {
+    const cluster = begin();
+    const { holder } = cluster.reports[0] as ChunkReport;
+    cluster.world.owner.wake(cluster.world.nowMs, 5 * HOUR_MS);
+    cluster.world.pass(2_000);
+    expect(cluster.reports.at(-1)).toMatchObject({ periodEndMs: HOUR_MS });
+    expect(cluster.reports.at(-1)?.holder).not.toBe(holder);
   });
 
   it('is forgotten with its key, a day after the last call', () => {
