@@ -8,6 +8,7 @@ import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { failureOf, LimitsClient } from '../sidecar/front-ends/grpc/limits-client.ts';
 import { type Call, type Denial, type Ending, type Fact, UPSTREAMS } from './model.ts';
 import { FIRST_PORT, ID_HEADER } from './upstream.ts';
+import { tokenHeaderOf } from './user-tokens.ts';
 import { sleep } from './virtual-time.ts';
 
 export type Sending = {
@@ -39,6 +40,8 @@ function headersOf({ id, call, retries }: Sending): Record<string, string> {
     authorization: 'Bearer key',
     'flyball-user': call.user,
     'flyball-session': call.session,
+    ...tokenHeaderOf(call),
+    ...(call.tag && { 'flyball-tag-project': call.tag }),
     'x-stainless-retry-count': String(retries),
     ...(call.timeoutS && { 'x-stainless-timeout': String(call.timeoutS) }),
     ...(call.via === 'task' && { prefer: 'respond-async' }),
@@ -172,7 +175,8 @@ async function reserve({ id, call, grpcTarget, retries, signal, record }: Sendin
   const client = new LimitsClient(grpcTarget, { 'grpc.enable_http_proxy': 0 });
   const { agent, user, session, uses, timeoutS, thinkMs = 0 } = call;
   const [tool, args] = [uses[0]?.tool ?? '', { amount: uses[0]?.amount ?? 0 }];
-  const asked = { kind: CallKind.TOOL, agent, user, session, tool, args, upstream: UPSTREAMS.grpc };
+  const tags: Record<string, string> = call.tag === undefined ? {} : { project: call.tag };
+  const asked = { kind: CallKind.TOOL, agent, user, session, tool, args, tags, upstream: UPSTREAMS.grpc };
   const deadline = timeoutS === undefined ? {} : { deadline: Date.now() + timeoutS * 1_000 };
   const sent = client.send(LimitsService.method.reserve, { call: asked, attempt: retries }, deadline);
   signal.addEventListener('abort', sent.cancel);

@@ -10,6 +10,9 @@ import {
   LARGE_AMOUNT,
   type Limit,
   METER,
+  NAMESPACE_LABELS,
+  NOT_FOR_RED,
+  POD_LABELS,
   type Rules,
   type Run,
   type Seen,
@@ -153,6 +156,47 @@ function limitsOf({ policies }: Rules): Map<string, Limit> {
   );
 }
 
+/** docs/reference/policy.md#custom-keys. Undefined if the call has none. */
+function partOf(call: Call, part: string): string | undefined {
+  const labels = Object.entries({ ...POD_LABELS, ...NAMESPACE_LABELS }).map(([name, value]) => [
+    `label:${name}`,
+    value,
+  ]);
+  const own = { upstream: UPSTREAMS[call.via], 'tag:project': call.tag, 'claim:group': call.claim };
+  return { ...call, ...Object.fromEntries(labels), ...own }[part];
+}
+
+function hasValue(call: Call, part: string, globs: string[]): boolean {
+  const value = partOf(call, part);
+  return value === undefined ? globs.includes('unknown') : names(globs, value);
+}
+
+/** docs/reference/policy.md#overrides: the limit with the amount that this call's key has at that time. */
+function asOverridden(limit: Limit, call: Call, atMs: number): Limit {
+  const override = limit.overrides?.find(
+    ({ key, until }) =>
+      (until === undefined || START_MS + atMs < Date.parse(until)) &&
+      Object.entries(key).every(([part, glob]) => hasValue(call, part, [glob])),
+  );
+  if (override === undefined) return limit;
+  const amount = Number(override.limit);
+  if (limit.max !== undefined) return { ...limit, max: amount };
+  if (limit.budget !== undefined) return { ...limit, budget: { ...limit.budget, limit: amount } };
+  const rates = (limit.rates ?? []).map(({ burst, ...rate }) => {
+    const scaled = Math.floor((Number(burst ?? rate.limit) * amount) / Number(rate.limit));
+    return { ...rate, limit: amount, burst: amount === 0 ? 0 : Math.max(1, scaled) };
+  });
+  return { ...limit, rates };
+}
+
+const amountOf = ({ max, budget, rates }: Limit): number => Number(max ?? budget?.limit ?? rates?.[0]?.limit);
+
+/** The limit as it applies to this call at two times, the smaller first. At most one override of a limit expires. */
+function between(limit: Limit, call: Call, fromMs: number, toMs: number): [Limit, Limit] {
+  const [first, last] = [asOverridden(limit, call, fromMs), asOverridden(limit, call, toMs)];
+  return amountOf(first) <= amountOf(last) ? [first, last] : [last, first];
+}
+
 function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | undefined): boolean {
   const values = {
     agents: call.agent,
@@ -163,13 +207,16 @@ function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | undefin
   return (
     Object.entries(values).every(([field, value]) => names(match[field as 'tools'] ?? ['*'], value)) &&
     (match.when !== FROM_ANN || call.user === 'ann') &&
+    (match.when !== NOT_FOR_RED || call.tag !== 'red') &&
+    Object.entries(match.keys ?? {}).every(([part, globs]) => hasValue(call, part, globs)) &&
     (unit !== 'ToolCalls' || use !== undefined)
   );
 }
 
+/** docs/reference/policy.md#keys: a verified user has a key and sessions of their own. */
 function keyOf({ per = [] }: Limit, call: Call): string {
-  const parts: Record<string, unknown> = { ...call, upstream: UPSTREAMS[call.via] };
-  return per.map((part) => parts[part]).join();
+  const isOwn = call.claim !== undefined && (per.includes('user') || per.includes('session'));
+  return [...per.map((part) => partOf(call, part)), isOwn && call.user].join();
 }
 
 // 1. Nothing passes that the rules of that moment forbid. One approval allows one call.
@@ -288,10 +335,14 @@ function isExceeded(story: Story, passes: Pass[], name: string, limit: Limit): b
   );
   // docs/guides/tools-and-approvals.md#mcp-servers: the calls of a batch are counted while it is held, and leave together.
   const countedMs = (pass: Pass) => (nounOf(pass.trip.call) === 'batch' ? pass.trip : pass.moment).atMs;
-  return counted.some(
-    (_, at) =>
-      counted.length - at > allowance(limit, moment.atMs - Math.min(...counted.slice(at).map(countedMs))),
-  );
+  const last = counted.at(-1);
+  if (last === undefined || last !== passes.at(-1)) return false;
+  return counted.some((_, at) => {
+    const firstMs = Math.min(...counted.slice(at).map(countedMs));
+    // A rate may have had a higher amount for earlier calls. Other limits have the one of the last call.
+    const [, largest] = between(limit, trip.call, limit.rates ? firstMs : countedMs(last), moment.atMs);
+    return counted.length - at > allowance(largest, moment.atMs - firstMs);
+  });
 }
 
 function* exceededLimits(story: Story): Generator<Violation> {
@@ -541,7 +592,10 @@ function claimsUntilMs({ ended, facts }: Trip): number {
 }
 
 /** Whether the limit has room for the request, even if all others that may have used it have done so. */
-function hasRoom(limit: Limit, trip: Trip, others: Trip[], atMs: number): boolean {
+function hasRoom(written: Limit, trip: Trip, others: Trip[], atMs: number): boolean {
+  const [limit, largest] = between(written, trip.call, written.rates ? 0 : trip.atMs, atMs);
+  // What was used under a larger rate takes longer to refill.
+  const slower = amountOf(limit) === amountOf(largest) ? 1 : Number.POSITIVE_INFINITY;
   const taken = ({ call }: Trip) =>
     (isModelCall(call) ? [undefined, ...call.uses.flatMap((use) => [use, undefined])] : call.uses).filter(
       (use) => matches(limit, call, use),
@@ -554,7 +608,7 @@ function hasRoom(limit: Limit, trip: Trip, others: Trip[], atMs: number): boolea
   if (limit.budget !== undefined)
     return !limit.budget.pace && fits(limit.budget.limit, Number.POSITIVE_INFINITY);
   return (limit.rates ?? []).every(({ limit, window, burst = limit }) =>
-    fits(burst, toMs(window) * Math.max(1, Number(burst) / Number(limit))),
+    fits(burst, slower * toMs(window) * Math.max(1, Number(burst) / Number(limit))),
   );
 }
 
@@ -562,10 +616,14 @@ function* unexplainedDenials(story: Story): Generator<Violation> {
   for (const trip of story.trips) {
     const { call, ended } = trip;
     const denial = ended?.denial;
-    if (ended === undefined || !isOfLimit(denial)) continue;
+    if (ended === undefined || !(denial?.reason === 'LIMIT_IS_ZERO' || isOfLimit(denial))) continue;
     const name = `${denial.policy?.name}/${denial.policy?.limit}`;
     const versions = (from: number) =>
       story.rules(from, ended.at).flatMap((rules) => limitsOf(rules).get(name) ?? []);
+    // A call that began before a policy named a part has no value for it.
+    const isNew = (each: Limit) => story.rules(0).some((rules) => limitsOf(rules).get(name) !== each);
+    if (versions(trip.at).some((each) => isNew(each) && /(label|claim|tag):/.test(JSON.stringify(each))))
+      continue;
     const limit = versions(trip.at).findLast((each) =>
       membersOf(call).some((use) => matches(each, call, use)),
     );
@@ -591,7 +649,13 @@ function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): 
   // The numbers of a sum are withheld.
   const showsRoom =
     denial.limit && denial.limit.remaining >= denial.limit.requested && limit.unit !== 'ArgumentSum';
-  if (COUNTED.includes(limit.unit) && hasRoom(limit, trip, others, atMs))
+  const amounts = between(limit, trip.call, trip.atMs, atMs).map(amountOf);
+  const quota = denial.reason === 'LIMIT_IS_ZERO' ? 0 : denial.limit?.quota;
+  const isComparable =
+    quota === 0 || (quota !== undefined && limit.overrides && COUNTED.includes(limit.unit));
+  if (isComparable && !amounts.includes(quota) && !story.has(['top-up', 'approve'], 0, at))
+    yield found('denial-shows-other-amount', trip, `${shown}, but its key has ${amounts}`);
+  else if (COUNTED.includes(limit.unit) && hasRoom(limit, trip, others, atMs))
     yield found('denied-with-room', trip, shown);
   else if (showsRoom && !isBehind) yield found('denial-shows-room', trip, shown);
   else if (isBehind && others.length === 0) yield found('denial-invents-queue', trip, shown);
@@ -613,7 +677,11 @@ function* uselessWaits(story: Story): Generator<Violation> {
         claimsUntilMs(other) < first.atMs ||
         (other.left && (other.facts.at(-1)?.at ?? 0) < first.at),
     );
-    if (isAlone && story.rules(first.at, ended.at).length === 1 && !mayBeShrunk(story, ended.at))
+    const all = story.rules(first.at, ended.at);
+    const expires = all
+      .flatMap((rules) => [...limitsOf(rules).values()])
+      .some((limit) => new Set(between(limit, retry.call, first.atMs, ended.atMs).map(amountOf)).size > 1);
+    if (isAlone && all.length === 1 && !expires && !mayBeShrunk(story, ended.at))
       yield found(
         `${nounOf(retry.call)}-waited-in-vain`,
         retry,

@@ -13,12 +13,14 @@ export type Limit = {
   name: string;
   unit: string;
   match?: Partial<Record<'agents' | 'kinds' | 'tools' | 'models' | 'upstreams', string[]>> & {
+    keys?: Record<string, string[]>;
     when?: string;
   };
   per?: string[];
   rates?: { limit: number | string; window: string; burst?: number; strict?: boolean }[];
-  budget?: { limit: number | string; period: string; pace?: object };
+  budget?: { limit: number | string; period: string; pace?: object; scope?: string };
   max?: number;
+  overrides?: { key: Record<string, string>; limit: number | string; until?: string }[];
   onLimit?: { action: string; maxWait?: string };
   mode?: string;
 };
@@ -48,9 +50,14 @@ export type Policies = Partial<Record<'main' | 'cluster' | 'meter', Spec>>;
 /** The only expressions in scenarios. */
 export const LARGE_AMOUNT = 'call.args.amount > 100';
 export const FROM_ANN = 'call.user == "ann"';
+export const NOT_FOR_RED = 'call.keys["tag:project"] != "red"';
 
 /** The label `app` of the agents. */
 export const APP = 'demo';
+
+/** Both have `team`, only the pod has `site`, and neither has `floor`. */
+export const NAMESPACE_LABELS = { team: 'research' };
+export const POD_LABELS = { app: APP, team: 'sales', site: 'east' };
 
 /** The wall clock when a run starts: a day ends a minute later. */
 export const START_MS = Date.parse('2027-01-15T23:59:00Z');
@@ -79,6 +86,10 @@ export type Call = {
   agent: string;
   user: string;
   session: string;
+  /** Its tag `project`. */
+  tag?: string;
+  /** The claim `group` of its token. Without a token, its user is client-supplied. */
+  claim?: string;
   /** The tools that it calls. Of a model call: the tool calls in its answer. */
   uses: ToolUse[];
   /** The deadline that the client announces. */

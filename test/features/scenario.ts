@@ -9,6 +9,7 @@ import {
   LARGE_AMOUNT,
   type Limit,
   METER,
+  NOT_FOR_RED,
   type Scenario,
   type Spec,
   START_MS,
@@ -278,9 +279,74 @@ const METERED: Spec = {
   })),
 };
 
+/** For each part, values that calls have, and globs. The pod's team is `sales`, and must not count. */
+const VALUES: Record<string, string[]> = {
+  'label:team': ['research', 'res*', 'sales'],
+  'label:site': ['east', '*'],
+  'label:floor': ['unknown', '*'],
+  'claim:group': ['staff', 'guests', '*', 'unknown'],
+  'tag:project': ['red', 'blue', '*', 'unknown'],
+  user: ['ann', 'b*'],
+};
+
+/** Higher and lower amounts, and 0. One of them may expire. */
+function drawOverrides(dice: Dice, { unit, per = [] }: Limit): Limit['overrides'] {
+  const amounts = [...AMOUNTS[unit as Unit], { USD: '0.01', ArgumentSum: 2_000 }[unit] ?? 5, 0];
+  const parts = per.filter((part) => part in VALUES);
+  const until = () => new Date(START_MS + dice.one(500, 2_000, 5_000, 12_000)).toISOString();
+  return dice.many(dice.one(1, 2, 3), (at) => ({
+    key: Object.fromEntries(
+      (dice.chance(0.3) ? parts : [dice.one(...parts)]).map((part) => [
+        part,
+        dice.usual(...(VALUES[part] ?? [])),
+      ]),
+    ),
+    limit: dice.one<number | string>(...amounts),
+    ...dice.some({ until: [at === 0 ? 0.6 : 0, until] }),
+  }));
+}
+
+function addKeysToLimit(dice: Dice, limit: Limit, hasControl: boolean): void {
+  const drawPart = () => dice.usual(...Object.keys(VALUES), 'claim:group', 'tag:project');
+  if (dice.chance(0.8)) {
+    limit.per = [...new Set([...(limit.per ?? []), ...dice.many(dice.one(1, 1, 2), drawPart)])];
+    if ((limit.rates?.length ?? 1) === 1 && dice.chance(0.7)) limit.overrides = drawOverrides(dice, limit);
+  }
+  const part = drawPart();
+  const keys = () => ({ [part]: [dice.usual(...(VALUES[part] ?? []))] });
+  const match = dice.some({ keys: [part === 'user' ? 0 : 0.3, keys], when: [0.15, () => NOT_FOR_RED] });
+  limit.match = { ...limit.match, ...match };
+  const { budget, onLimit } = limit;
+  if (budget === undefined || budget.pace || 'resetAfterIdle' in budget || onLimit?.action === 'Ask') return;
+  // Without a control plane, a budget of all clusters is an ordinary one.
+  budget.scope = hasControl ? 'Cluster' : dice.one('Cluster', 'AllClusters');
+}
+
+/** Gives the limits of a scenario custom keys, overrides and a scope, and its calls tags and tokens. */
+function addKeys(dice: Dice, { policies, steps, hasControl }: Scenario): void {
+  const edits = steps.map((step) => (step.do === 'edit' ? step.set : undefined));
+  for (const limit of [policies.main, policies.cluster, ...edits].flatMap((spec) => spec?.limits ?? []))
+    addKeysToLimit(dice, limit, hasControl === true);
+  // A user has a token in all calls that can carry one, or in none.
+  const claims: Record<string, string | undefined> = {
+    ann: dice.one('staff', 'staff', undefined),
+    bob: dice.one('staff', 'guests', undefined),
+  };
+  for (const { call } of steps.filter((step) => step.do === 'call')) {
+    const [tag, claim] = [dice.usual('red', 'blue', undefined), call.via !== 'grpc' && claims[call.user]];
+    Object.assign(call, tag && { tag }, claim && { claim });
+  }
+}
+
 /** The same seed gives the same scenario. */
 export function drawScenario(seed: number): Scenario {
   const dice = new Dice(seed);
+  const scenario = drawWithoutKeys(dice);
+  if (dice.chance(0.4)) addKeys(dice, scenario);
+  return scenario;
+}
+
+function drawWithoutKeys(dice: Dice): Scenario {
   const hasControl = dice.chance(0.12);
   // Features can hide each other's gaps, so some scenarios start with only one or two.
   const drawBare = () => ({

@@ -2,7 +2,7 @@
 // is recorded after a step has happened after it.
 
 import { once } from 'node:events';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -18,11 +18,12 @@ import { SILENT } from '../silent-log.ts';
 import { send } from './agents.ts';
 import {
   type Action,
-  APP,
   type Call,
   type Ending,
   type Fact,
   isModelCall,
+  NAMESPACE_LABELS,
+  POD_LABELS,
   type Policies,
   type Rules,
   type Run,
@@ -33,6 +34,7 @@ import {
   type Subject,
 } from './model.ts';
 import { Upstream } from './upstream.ts';
+import { tokenHeaderOf, USER_KEY } from './user-tokens.ts';
 import { drive, sleep } from './virtual-time.ts';
 
 /** docs/guides/stops-and-runaways.md: a change takes effect within a second. */
@@ -62,6 +64,7 @@ export async function play(scenario: Scenario): Promise<Run> {
   const world = new World(scenario);
   try {
     await drive(world.start());
+    await world.verifyTokens();
     for (const { afterMs = 0, ...action } of scenario.steps) {
       if (afterMs > 0) await drive(sleep(afterMs));
       await drive(world.act(action));
@@ -137,6 +140,8 @@ class World {
     for (const name of PROXY_VARIABLES) vi.stubEnv(name, /^no/i.test(name) ? '127.0.0.1' : url);
     const uses = (via: string) => steps.some((step) => step.do === 'call' && step.call.via === via);
     const paths = { openai: '/v1', bank: '/', 'office-mcp': '/mcp' };
+    const userKeys = join(this.#folder, 'user-key.pem');
+    writeFileSync(userKeys, USER_KEY);
     this.#governed = await startGoverned({
       policies: control ? undefined : toText(policies),
       log: {
@@ -148,7 +153,9 @@ class World {
         },
       },
       settings: {
-        labels: new Map([['app', APP]]),
+        labels: new Map(Object.entries(POD_LABELS)),
+        namespaceLabels: new Map(Object.entries(NAMESPACE_LABELS)),
+        userKeys: steps.some((step) => step.do === 'call' && step.call.claim) ? userKeys : undefined,
         upstreams: new Map(Object.entries(paths).map(([name, path]) => [name, new URL(path, url)])),
         decisionLog: join(this.#folder, 'decisions.jsonl'),
         forwardProxy: uses('tunnel'),
@@ -167,6 +174,13 @@ class World {
       await sleep(250);
     this.#record({ is: 'change', rules: this.#rules, by: policies });
     this.#record({ is: 'active' });
+  }
+
+  /** Virtual time does not wait for the check of a signature, so the sidecar sees each token while the clock stands. */
+  async verifyTokens(): Promise<void> {
+    for (const step of this.#scenario.steps)
+      if (step.do === 'call' && step.call.claim !== undefined)
+        await this.#ask('GET /v1/limits', this.#governed.sidecar.port, tokenHeaderOf(step.call));
   }
 
   async #startControl(): Promise<string> {
@@ -381,7 +395,7 @@ class World {
   }
 
   /** By default at the port where a person gives commands. */
-  async #ask(line: string, port = this.#replica?.healthPort ?? this.#governed.sidecar.port) {
+  async #ask(line: string, port = this.#replica?.healthPort ?? this.#governed.sidecar.port, headers = {}) {
     const [method, path] = line.split(' ');
     const sent = request({
       host: '127.0.0.1',
@@ -389,7 +403,7 @@ class World {
       method,
       path,
       agent: false,
-      headers: { 'flyball-code': 'any' },
+      headers: { 'flyball-code': 'any', ...headers },
     });
     const [response] = await once(sent.end(), 'response');
     return { isOk: response.statusCode === 200, body: await text(response) };
