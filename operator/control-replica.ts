@@ -11,6 +11,7 @@ import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { ACTIONS_PREFIX, BudgetRegister, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';
 import { BudgetWorker } from './budgets/budget-worker.ts';
 import { WriteOffRecorder } from './budgets/write-off-recorder.ts';
+import type { DrawServer } from './clusters/draw-server.ts';
 import { ReplicaHistory } from './history/replica-history.ts';
 import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
@@ -192,9 +193,20 @@ export class ControlReplica implements ClaimUser {
       rules: shards.rules,
       holders: shards.holders,
       leasedShares: shards.leasedShares,
+      ledgers: this.#options.clusters && shards.ledgers,
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });
+  }
+
+  /** Serves clusters; undefined unless this is a hub. */
+  get drawServer(): DrawServer | undefined {
+    const { clusters, name } = this.#options;
+    const ownerOf = (shard: number): string | undefined => {
+      const replica = this.#cluster?.holders.get(shard)?.replica ?? name;
+      return replica === name ? undefined : this.#cluster?.members.get(replica)?.address;
+    };
+    return clusters && { clusters, ownerOf, shardAt: (shard) => this.#shards.get(shard) };
   }
 
   /** The limits that this replica owns. */
@@ -241,7 +253,7 @@ export class ControlReplica implements ClaimUser {
   }
 
   #createShards(): OwnedShards {
-    const { store, clock, log, metrics, budgetShares, concurrencyShares } = this.#options;
+    const { store, clock, log, metrics, budgetShares, concurrencyShares, clusters, hubLink } = this.#options;
     return new OwnedShards({
       store,
       clock,
@@ -249,6 +261,8 @@ export class ControlReplica implements ClaimUser {
       metrics,
       budgetShares,
       concurrencyShares,
+      clusters,
+      hubLink,
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),

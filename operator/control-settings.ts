@@ -6,6 +6,7 @@ import { BUDGET_SHARES } from '../core/lease/owner/share-size.ts';
 import { hostPort, oneOf, paths, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
+import { HUB_SETTINGS } from './clusters/hub-settings.ts';
 
 export const CONTROL_SETTINGS = {
   policies: {
@@ -84,6 +85,7 @@ export const CONTROL_SETTINGS = {
     default: 'on',
     doc: 'Whether sidecars hold slots of concurrency limits, so that calls pass in an outage. off: every call is reserved at the owner. Give all replicas the same value.',
   },
+  ...HUB_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
   ...PRICE_SETTINGS,

@@ -9,10 +9,13 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { RecordedPod } from './agent-records.ts';
 import type { ControlMetrics } from './metrics.ts';
+import type { HubPlace } from './shards/shard-draws.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = AdminListener & {
+  readonly clusters?: HubPlace['clusters'];
+  readonly hubLink?: HubPlace['hubLink'];
   /** Unique among the replicas. */
   readonly name: string;
   /** The author of policy changes in the audit log. */

@@ -11,6 +11,7 @@ import {
   toView,
 } from '../core/view/limit-view.ts';
 import { toKeyByPart } from '../core/view/standing.ts';
+import type { LedgerState } from './shards/owned-shard.ts';
 
 /** The unit and the window or period, which distinguish the rates of one limit. */
 export type ShareBound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;
@@ -51,6 +52,14 @@ export type LeaseView = {
   readonly silentMs: number;
 };
 
+/** One cluster's part of one key of a budget, in steps, as the cluster last reported it. */
+export type ClusterSpendView = Pick<LeaseView, 'policy' | 'limit' | 'bound' | 'key' | 'silentMs'> & {
+  readonly cluster: string;
+  readonly spent: number;
+  /** Leased to the cluster, and unspent. */
+  readonly held: number;
+};
+
 export type SharesView = MostUsed & {
   /** Sorted by number of calls, descending. */
   readonly shares: readonly ShareView[];
@@ -58,12 +67,19 @@ export type SharesView = MostUsed & {
   /** The largest first. */
   readonly leases: readonly LeaseView[];
   readonly omittedLeases: number;
+  /** Only at a hub. The highest spend first. */
+  readonly clusters?: readonly ClusterSpendView[];
+  readonly omittedClusters?: number;
+  /** Only at a hub: the clusters that must report before it leases again. */
+  readonly awaited?: readonly string[];
 };
 
 /** What the view reads. */
 export type SharesSource = LimitsSource & {
   readonly holders: readonly SidecarAtOwner[];
   readonly leasedShares: readonly LeasedShare[];
+  /** Undefined unless this is a hub. */
+  readonly ledgers?: readonly LedgerState[] | undefined;
   /** The display name of a sidecar. */
   nameOf(instance: string): string;
 };
@@ -85,6 +101,25 @@ export function toSharesView(source: SharesSource): SharesView {
     omittedShares: Math.max(0, shares.length - MAX_SHARES),
     leases: leases.slice(0, MAX_SHARES),
     omittedLeases: Math.max(0, leases.length - MAX_SHARES),
+    ...(source.ledgers && toClusters(source.ledgers)),
+  };
+}
+
+function toClusters(
+  ledgers: readonly LedgerState[],
+): Pick<SharesView, 'clusters' | 'omittedClusters' | 'awaited'> {
+  const all = ledgers.flatMap(({ spend }) => spend).sort((a, b) => b.spent - a.spent);
+  return {
+    clusters: all.slice(0, MAX_SHARES).map(({ cluster, rule, key, spent, held, silentMs }) => ({
+      cluster,
+      ...namesOf(rule),
+      key: toKeyByPart(rule, key),
+      spent,
+      held,
+      silentMs,
+    })),
+    omittedClusters: Math.max(0, all.length - MAX_SHARES),
+    awaited: [...new Set(ledgers.flatMap(({ awaited }) => awaited.map(([cluster]) => cluster)))],
   };
 }
 

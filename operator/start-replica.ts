@@ -17,6 +17,8 @@ import type { Log } from '../runtime/log.ts';
 import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
+import { HubLink } from './clusters/hub-link.ts';
+import type { HubSettings } from './clusters/hub-settings.ts';
 import { ControlReplica } from './control-replica.ts';
 import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
@@ -52,6 +54,7 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
 /** The settings that a replica uses. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
   Pick<ControlReplicaOptions, 'budgetShares' | 'concurrencyShares'> &
+  HubSettings &
   NoticeSettings &
   WebhookSettings &
   Partial<PriceSettings> & {
@@ -100,7 +103,10 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
       parts.log.error('stop failed', { name, error });
   };
   try {
-    const running = await start(settings, parts, lifecycle);
+    lifecycle.onStop('access', () => parts.access.close(), 0);
+    const hubLink = await HubLink.open(settings, parts.log);
+    lifecycle.onStop('link to the hub', () => hubLink?.close(), 0);
+    const running = await start({ ...settings, hubLink }, parts, lifecycle);
     return Object.assign(running, { close, pagePort: await servePage(parts, running.pageSource, lifecycle) });
   } catch (error) {
     await close();
@@ -109,12 +115,11 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
 }
 
 async function start(
-  settings: ReplicaSettings,
+  settings: ReplicaSettings & Pick<ControlReplicaOptions, 'hubLink'>,
   { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
-  lifecycle.onStop('access', () => access.close(), 0);
   const { telemetry = createTelemetry(clock), page, ...hooks } = parts;
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   observeProcess(metrics);
@@ -147,7 +152,7 @@ async function start(
   feedSidecars(replica, new StoredPrices({ store, clock, log }), settings, lifecycle);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.notices.start(settings, toCommand, lifecycle);
-  const server = new ControlServer(replica.hub, access);
+  const server = new ControlServer(replica.hub, access, replica.drawServer);
   const port = await server.listen(settings.listen);
   // Sidecars are served until other replicas own the shards of this one.
   lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);

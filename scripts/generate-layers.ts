@@ -7,8 +7,8 @@ const LAYERS: Readonly<Record<string, string>> = {
   core: `common call action estimate history bucket denial policy prices suggest stops runaways tasks key chain queue view
     budgets decide lease adaptive approvals simulate page notices`,
   sidecar: `transport protocol identity settings upstream call state tasks control steps observe front-ends mcp a2a start`,
-  operator: `inject store etcd-member membership stops tasks prices registry shards budgets notices approvals sidecars
-    history page kube backup`,
+  operator: `inject store etcd-member membership stops tasks prices registry clusters shards budgets notices approvals
+    sidecars history page kube backup`,
   'operator/kube': 'api policies page certificates pods status admin admission',
   cli: `launcher command terminal confirm policy policy-process completion inject prices simulate suggest stops approvals
     budgets team history serve capture naming init import run explain top mcp control doctor kube`,

@@ -32,6 +32,10 @@ const HOLDERS: TableShape = {
   ],
   words: 5,
 };
+const CLUSTERS: TableShape = {
+  head: ['cluster', 'policy', 'limit', 'unit', 'key', 'spent', 'held', 'last seen'],
+  words: 5,
+};
 
 /** Maximum rows of a table, so that each table fits on one screen. */
 const MAX_ROWS = 15;
@@ -69,18 +73,34 @@ function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
 /** The tables of shared limits and of the sidecars' shares, as the owners report them. */
 function limitLines(view: ControlPlaneView, style: OutputStyle): string[] {
   const { limits, omittedKeys } = view;
-  const holders = holderRows(view);
-  const omittedHolders = view.omittedShares + view.omittedLeases;
   return [
     '',
     ...(limits.length === 0
       ? ['No shared limit is active here.']
       : table(LIMITS, limits.map(sharedLimitCells), [omittedKeys, 'less used keys'], style)),
     '',
-    ...(holders.length === 0
-      ? ['No call is open under these limits, and no share is leased to a sidecar.']
-      : table(HOLDERS, holders, [omittedHolders, 'smaller shares'], style)),
+    ...(view.clusters === undefined ? holderLines(view, style) : clusterLines(view, style)),
   ];
+}
+
+function holderLines(view: ControlPlaneView, style: OutputStyle): string[] {
+  const holders = holderRows(view);
+  return holders.length === 0
+    ? ['No call is open under these limits, and no share is leased to a sidecar.']
+    : table(HOLDERS, holders, [view.omittedShares + view.omittedLeases, 'smaller shares'], style);
+}
+
+/** A hub has clusters instead of sidecars. */
+function clusterLines(
+  { clusters = [], omittedClusters = 0 }: ControlPlaneView,
+  style: OutputStyle,
+): string[] {
+  if (clusters.length === 0) return ['No cluster has drawn from a budget.'];
+  const rows = clusters.map((row) => [
+    ...nameCells({ ...row, sidecar: row.cluster }),
+    ...[keyOf(row), amountCell(row, row.spent), amountCell(row, row.held), toLastSeen(row.silentMs, 'share')],
+  ]);
+  return table(CLUSTERS, rows, [omittedClusters, 'more, which --json lists'], style);
 }
 
 function table(
@@ -96,7 +116,7 @@ function table(
 
 /** One line for each unavailable replica, for shards without an owner, and for each disconnected sidecar. */
 function problemLines(
-  { replicas, ownerless, missing }: ControlPlaneView,
+  { replicas, ownerless, missing, awaited = [] }: ControlPlaneView,
   control: URL | undefined,
 ): string[] {
   const unavailable = replicas.filter(({ answers }) => !answers);
@@ -110,6 +130,10 @@ function problemLines(
       : [
           `${ownerless} of ${SHARDS} shards have no owner: sidecars use their fallback allowances for these limits`,
         ]),
+    ...awaited.map(
+      (cluster) =>
+        `the hub leases nothing until ${cluster} has reported. If that cluster is lost, remove it from --clusters`,
+    ),
     ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: reporters, missingMs, isHolding }) => {
       const line = `${sidecar} is disconnected from ${reporters.join(', ')} for ${toSeconds(missingMs)}`;
       const fix =
@@ -164,7 +188,12 @@ function holderOf(held: LeaseView | ShareView): string {
   return JSON.stringify([...nameCells(held), held.silentMs < DISCONNECTED_MS.calls]);
 }
 
-function nameCells({ sidecar, policy, limit, bound }: LeaseView | ShareView): string[] {
+function nameCells({
+  sidecar,
+  policy,
+  limit,
+  bound,
+}: Pick<ShareView, 'sidecar' | 'policy' | 'limit' | 'bound'>): string[] {
   return [sidecar, policy, limit, bound ? boundOf(bound) : ''];
 }
 
@@ -173,11 +202,14 @@ function callCells(calls: ShareView | undefined): string[] {
 }
 
 /** Owners count in steps, such as millionths of a dollar. The cells have the unit of the limit. */
-function leaseCells({ bound, perSecond, burst, wantedPerSecond }: LeaseView): string[] {
-  const unit = UNITS.find((each) => each === bound?.unit) ?? 'Requests';
-  const amount = (steps: number): string => String(toAmountOf(unit, Math.round(steps)));
-  const rate = (steps: number): string => (toAmountOf(unit, 1) === 1 ? steps.toFixed(1) : amount(steps));
-  return [rate(perSecond), amount(burst), rate(wantedPerSecond)];
+function amountCell({ bound }: Pick<LeaseView, 'bound'>, steps: number): string {
+  return String(toAmountOf(UNITS.find((each) => each === bound?.unit) ?? 'Requests', Math.round(steps)));
+}
+
+function leaseCells(lease: LeaseView): string[] {
+  const isWhole = amountCell(lease, 1) === '1';
+  const rate = (steps: number): string => (isWhole ? steps.toFixed(1) : amountCell(lease, steps));
+  return [rate(lease.perSecond), amountCell(lease, lease.burst), rate(lease.wantedPerSecond)];
 }
 
 function toLastSeen(silentMs: number, has: keyof typeof DISCONNECTED_MS): string {

@@ -30,7 +30,7 @@ export type MissingRow = {
   readonly isHolding: boolean;
 };
 
-export type ControlPlaneView = {
+export type ControlPlaneView = Pick<SharesView, 'clusters' | 'omittedClusters' | 'awaited'> & {
   /** The revision of the active policies; 0 before the first one. */
   readonly revision: number;
   readonly replicas: readonly ReplicaRow[];
@@ -89,6 +89,11 @@ export function toControlPlaneView(answers: readonly ReplicaViews[]): ControlPla
     omittedShares: sum(({ omittedShares }) => omittedShares),
     leases: views.flatMap(({ leases }) => leases).sort((a, b) => b.perSecond - a.perSecond),
     omittedLeases: sum(({ omittedLeases }) => omittedLeases),
+    ...(views.some(({ clusters }) => clusters !== undefined) && {
+      clusters: views.flatMap(({ clusters = [] }) => clusters),
+      omittedClusters: sum(({ omittedClusters = 0 }) => omittedClusters),
+      awaited: [...new Set(views.flatMap(({ awaited = [] }) => awaited))].sort(),
+    }),
   };
 }
 

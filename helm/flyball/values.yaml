@@ -47,6 +47,13 @@ priorityClassName: ''
 # calls. large: together a quarter of what is left. [by-use|large]
 budgetShares: by-use
 
+# The hub from which budgets with scope AllClusters are drawn: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.
+hub:
+  # URL of the hub, such as https://hub.example.com:15590. [address]
+  url: ''
+  # Name of a Secret with the hub's ca.crt, and this cluster's tls.crt and tls.key.
+  tlsSecret: ''
+
 # Extra environment variables for the control plane: see docs/reference/command-line.md#control-plane-settings. [env]
 extraEnv: []
 

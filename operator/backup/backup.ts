@@ -7,6 +7,7 @@ import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';
+import { AWAITED_PREFIX } from '../shards/shard-draws.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
@@ -21,8 +22,11 @@ export type Backup = {
 
 const FORMAT = 'flyball-backup/1';
 
-/** The keys of running replicas, and open approval requests, whose answers could otherwise be used twice. */
-const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, HELD_SHARES_PREFIX, BOOKS];
+/**
+ * The keys of running replicas; open approval requests, whose answers could otherwise be used twice; and which clusters
+ * have reported to a hub, so that it awaits all again.
+ */
+const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, HELD_SHARES_PREFIX, BOOKS, AWAITED_PREFIX];
 
 /** True for a key that must not be restored. */
 export function isTransient(key: string): boolean {

@@ -98,7 +98,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
     const records = rules.flatMap((rule) => countGapUse(rule, saved, spentPercent, wallMs));
-    await table.save({ forgotten: [], records });
+    // A chunk may have been spent or returned since. Without its record, the hub counts all of it as spent.
+    await table.save({ forgotten: saved.filter(({ chunk }) => chunk !== undefined), records });
     budgetKeys += records.length;
   }
   const entry = toGapEntry(registry, options);
@@ -237,7 +238,8 @@ function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): Ba
 /**
  * The usage records of a budget in the period of `wallMs`; none for other rules. Each adds `percent` of the limit, and
  * all that sidecars may hold. With 0 percent nothing is added. A budget without `per` gets a record even if none was
- * saved; other unsaved keys are unknown.
+ * saved; other unsaved keys are unknown. A budget over all clusters is charged only at the hub, and only the
+ * percentage: the clusters report what they hold.
  */
 function countGapUse(
   rule: LimitRule,
@@ -249,8 +251,12 @@ function countGapUse(
   if (calendar === undefined) return [];
   const { endMs } = periodAt(calendar, wallMs);
   const unused = { used: 0, wallMs, mostAllowed: rule.shape.capacity, periodEndMs: endMs };
-  const records = saved.filter(({ ruleId }) => ruleId === rule.id);
-  if (records.length === 0 && rule.per.length === 0)
+  const isLocal = rule.spansClusters !== true;
+  const records = saved.filter(
+    ({ ruleId, chunk, accounts }) =>
+      ruleId === rule.id && (isLocal ? chunk === undefined : accounts !== undefined),
+  );
+  if (isLocal && records.length === 0 && rule.per.length === 0)
     records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
   const budget = new Budget(calendar, new WallClock(), wallMs);
   const active = unexpiredAt(rule, wallMs);
@@ -263,7 +269,8 @@ function countGapUse(
     const known = budget.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
     // The backup does not count shares that were leased after it, and sidecars keep spending them.
-    const held = percent > 0 && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
+    const held =
+      percent > 0 && isLocal && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
     const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));
     // The last call may have been a moment ago.
     const idleEnd =

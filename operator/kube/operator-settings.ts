@@ -9,7 +9,7 @@ import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
-const { name, listen, advertise, health, budgetShares, concurrencyShares } = CONTROL_SETTINGS;
+const { name, listen, advertise, health, budgetShares, concurrencyShares, hubUrl, hubTls } = CONTROL_SETTINGS;
 
 export const OPERATOR_SETTINGS = {
   name,
@@ -50,13 +50,21 @@ export const OPERATOR_SETTINGS = {
   },
   budgetShares,
   concurrencyShares,
+  hubUrl,
+  hubTls,
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
   ...PRICE_SETTINGS,
 } as const satisfies SettingsTable;
 
-type ReplicaKeys = 'sidecarSettings' | 'pricesUrl' | 'budgetShares' | 'concurrencyShares';
+type ReplicaKeys =
+  | 'sidecarSettings'
+  | 'pricesUrl'
+  | 'budgetShares'
+  | 'concurrencyShares'
+  | 'hubUrl'
+  | 'hubTls';
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,

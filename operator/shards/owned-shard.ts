@@ -10,6 +10,7 @@ import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-ow
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { BudgetShares } from '../../core/lease/owner/share-size.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
+import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
@@ -22,10 +23,13 @@ import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { HeldSharesTable } from './held-shares-table.ts';
+import { type HubPlace, ShardDraws } from './shard-draws.ts';
 import { type Ownership, UseTable } from './use-table.ts';
 
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;
+  readonly clusters?: HubPlace['clusters'];
+  readonly hubLink?: HubPlace['hubLink'];
   /** True if the owner may lease shares, because every replica supports them. */
   readonly supportsShares: boolean;
   readonly budgetShares: BudgetShares | undefined;
@@ -47,6 +51,9 @@ export type OwnedShardOptions = Ownership & {
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
 export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
+/** What a hub knows of its clusters in one shard. */
+export type LedgerState = { readonly spend: readonly ClusterSpend[]; readonly awaited: Awaited };
+
 /** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
 
@@ -61,6 +68,7 @@ export class OwnedShard {
   readonly #options: OwnedShardOptions;
   readonly #use: UseTable;
   readonly #heldShares: HeldSharesTable;
+  readonly #draws: ShardDraws;
   #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
   readonly #idle = new Set<string>();
@@ -80,6 +88,8 @@ export class OwnedShard {
     this.#options = options;
     this.#use = new UseTable(options.store, options);
     this.#heldShares = new HeldSharesTable(options.store, options);
+    // A draw may be answered after the ownership has ended.
+    this.#draws = new ShardDraws(options, (owner) => owner === this.#owner && this.#wake(owner));
     void this.#load();
   }
 
@@ -115,6 +125,21 @@ export class OwnedShard {
   /** The shares leased to each sidecar. */
   get leasedShares(): readonly LeasedShare[] {
     return this.#owner?.leasedShares(this.#options.clock.nowMs()) ?? [];
+  }
+
+  /** Undefined unless it is served at a hub. */
+  get ledger(): LedgerState | undefined {
+    const ledger = this.#owner?.ledger;
+    return ledger && { spend: ledger.spend(this.#options.clock.nowMs()), awaited: ledger.awaited };
+  }
+
+  /** At a hub: resolves once the reply is saved; to undefined if this replica cannot answer now. */
+  async draw(cluster: string, draw: Draw): Promise<DrawReply | undefined> {
+    const owner = this.#owner;
+    if (owner === undefined || owner.revision < 0 || !this.#mayGrant) return undefined;
+    // Its period may have ended a moment ago.
+    this.#wake(owner);
+    return this.#draws.take(owner, cluster, draw);
   }
 
   /** Activates the rules of the shard. */
@@ -203,6 +228,7 @@ export class OwnedShard {
   abandon(): void {
     this.#state = 'over';
     this.#owner = undefined;
+    this.#draws.abandon();
     clearTimeout(this.#waker);
   }
 
@@ -213,13 +239,14 @@ export class OwnedShard {
     const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
-        const [use, expected, heldShares] = await Promise.all([
+        const [use, expected, heldShares, role] = await Promise.all([
           this.#use.load(readClock(clock).wallMs),
           findSidecars(),
           this.#heldShares.load(),
+          this.#draws.load(),
         ]);
         warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
-        const start = { shard, epoch, expected, ...use, heldShares, ...settings };
+        const start = { shard, epoch, expected, ...use, heldShares, ...role, ...settings };
         if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
       } catch (error) {
         this.#logFailure(error);
@@ -249,6 +276,7 @@ export class OwnedShard {
     if (this.#mayGrant) {
       this.#saving ??= this.#save(owner, owner.takeDueUse());
       this.#answer(owner);
+      this.#draws.flush(owner);
       this.#savingHeldShares ??= this.#saveHeldShares(owner);
     }
     this.#passOnLost();

@@ -11,7 +11,7 @@ import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
-import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
+import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
 export type OwnedShardsOptions = Omit<
   OwnedShardOptions,
@@ -73,6 +73,11 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ leasedShares }) => leasedShares);
   }
 
+  /** At a hub: the spend of clusters, shard by shard. */
+  get ledgers(): readonly LedgerState[] {
+    return [...this.#shards.values()].flatMap(({ ledger }) => ledger ?? []);
+  }
+
   standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
     return this.#shards.get(shardOf(rule))?.standingsByKey(rule) ?? [];
   }
@@ -80,6 +85,10 @@ export class OwnedShards implements LimitsSource {
   /** Activates the policies of this revision in every owned shard. `isPartial`: some could not be read. */
   apply(policies: readonly Policy[], revision: number, isPartial = false): void {
     this.#planned = { policies, revision, isPartial };
+    const { clusters, hubLink, log } = this.#options;
+    const unserved = (clusters ?? hubLink) ? [] : this.allBudgets.filter((rule) => rule.spansClusters);
+    for (const { id } of unserved)
+      log.warn('a budget with scope AllClusters denies its calls: give --hub', { limit: id });
     for (const [shard, owned] of this.#shards) this.#applyTo(owned, shard);
   }
 

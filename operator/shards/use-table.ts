@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { isSetBack } from '../../core/bucket/budget-period.ts';
+import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
 import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
@@ -127,15 +128,21 @@ function writeRecord({ periodEndMs, ...record }: UseRecord): string {
 
 const KINDS: readonly unknown[] = ['key', 'overflow', 'last-resort'] satisfies BucketName['kind'][];
 
+const OPTIONAL = {
+  extras: isExtras,
+  idleEnd: isIdleEnd,
+  setBack: isSetBack,
+  chunk: isChunk,
+  accounts: isChunkAccounts,
+};
+
 function readRecord({ key, value }: StoreEntry): UseRecord {
   const data = parseJsonMap(value);
   const { ruleId, kind, payer, used, wallMs, mostAllowed, periodEndMs = Number.POSITIVE_INFINITY } = data;
   const isRecord =
     [ruleId, payer].every((text) => typeof text === 'string') &&
     KINDS.includes(kind) &&
-    (data.extras === undefined || isExtras(data.extras)) &&
-    (data.idleEnd === undefined || isIdleEnd(data.idleEnd)) &&
-    (data.setBack === undefined || isSetBack(data.setBack)) &&
+    Object.entries(OPTIONAL).every(([field, isValid]) => data[field] === undefined || isValid(data[field])) &&
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);

@@ -1,15 +1,16 @@
-// The gRPC server of a replica for sidecars. grpc-js speaks the protocol, but this file owns the sockets, so that
-// certificates can be replaced without a restart.
+// The gRPC server of a replica for sidecars, or for clusters. grpc-js speaks the protocol, but this file owns the
+// sockets, so that certificates can be replaced without a restart.
 
 import type { Server as NetServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { ControlService } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { listen } from '../../runtime/listen.ts';
-import { toProblem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { HostPort } from '../../runtime/setting-parsers.ts';
 import { MAX_REQUEST_BYTES } from '../../wire/report-message.ts';
 import { addService } from '../../wire/service-definition.ts';
+import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
 import type { SidecarAccess } from './sidecar-access.ts';
 import type { SidecarHub } from './sidecar-hub.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
@@ -45,13 +46,19 @@ export class ControlServer {
   readonly #hub: SidecarHub;
   readonly #access: SidecarAccess;
   readonly #listener: NetServer;
+  readonly #isHub: boolean;
 
-  constructor(hub: SidecarHub, access: SidecarAccess) {
+  /** With `draws` it serves clusters instead of sidecars. */
+  constructor(hub: SidecarHub, access: SidecarAccess, draws: DrawServer | undefined) {
+    this.#isHub = draws !== undefined;
     this.#hub = hub;
     this.#access = access;
     this.#listener = access.createServer((socket) => this.#accept(socket));
     this.#listener.maxConnections = MAX_CONNECTIONS;
-    addService(this.#server, ControlService, { connect: (call) => void this.#connect(call) });
+    addService(this.#server, ControlService, {
+      connect: (call) => void this.#connect(call),
+      draw: (call, respond) => void serveDraw(draws, call, respond),
+    });
   }
 
   /** Resolves to the port in use. Rejects with the system's error. */
@@ -72,6 +79,8 @@ export class ControlServer {
 
   async #connect(call: ConnectCall): Promise<void> {
     try {
+      if (this.#isHub)
+        throw new Problem('FORBIDDEN', 'this is a hub: give --control the control plane of a cluster');
       this.#hub.connect(call, await this.#access.identify(call.metadata));
     } catch (error) {
       const { meaning, message } = toProblem(error);

@@ -9,6 +9,7 @@ import { isLoopback } from '../../runtime/loopback.ts';
 import { describeFirstOdd, oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
+import type { HubSettings } from '../clusters/hub-settings.ts';
 import type { ControlSettings } from '../control-settings.ts';
 import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
 
@@ -18,7 +19,8 @@ const RELOAD_MS = 30_000;
 /** Shorter tokens can be guessed. */
 const MIN_TOKEN = 16;
 
-export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKey' | 'tlsCa' | 'tokenFile'>;
+export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKey' | 'tlsCa' | 'tokenFile'> &
+  Pick<HubSettings, 'clusters'>;
 
 type Credentials = {
   /** Undefined: plain text. */
@@ -89,7 +91,16 @@ export class FileAccess implements SidecarAccess {
   }
 }
 
-function problemOf({ listen, tlsCert, tlsKey, tlsCa, tokenFile }: AccessSettings): string | undefined {
+function problemOf({
+  listen,
+  tlsCert,
+  tlsKey,
+  tlsCa,
+  tokenFile,
+  clusters,
+}: AccessSettings): string | undefined {
+  if (clusters !== undefined && tlsCa === undefined)
+    return '--clusters needs --tls-ca: a cluster is known by its certificate';
   if ((tlsCert === undefined) !== (tlsKey === undefined))
     return '--tls-cert and --tls-key belong together: give both';
   if (tlsCa !== undefined && tlsCert === undefined) return '--tls-ca needs --tls-cert and --tls-key';

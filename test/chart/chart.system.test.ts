@@ -64,6 +64,18 @@ describe('the chart', () => {
     expect(() => render(url)).toThrow('needs approvals.keySecret');
   });
 
+  it('mounts the certificate for a hub, and lets operators reach its port', () => {
+    const url = 'hub.url=https://hub.example:15591';
+    const manifests = render('networkPolicy.enabled=true', 'hub.tlsSecret=eu', url);
+    expect(podsOf(manifests).get('limits')?.spec.volumes).toEqual([
+      { name: 'hub', secret: { secretName: 'eu' } },
+    ]);
+    expect(find(manifests, 'NetworkPolicy', 'limits').spec.egress).toContainEqual({
+      ports: [{ port: 15591 }],
+    });
+    expect(() => render(url)).toThrow('hub.tlsSecret');
+  });
+
   it('opens the port of the page where it has an address, and renders with values that know of no page', () => {
     const partsOf = (value: string): readonly unknown[] => {
       const manifests = render('networkPolicy.enabled=true', value);

@@ -36,6 +36,9 @@ spec:
   {{- with (.Values.approvals).url }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}
+  {{- with (.Values.hub).url }}
+  - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default 443 }}}]
+  {{- end }}
   {{- if (.Values.notices).secret }}
   {{- range .Values.notices.ports }}
   - ports: [{port: {{ . }}}]

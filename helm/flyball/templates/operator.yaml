@@ -116,6 +116,11 @@ spec:
         {{- with .Values.budgetShares }}
         - {name: FLYBALL_BUDGET_SHARES, value: {{ . }}}
         {{- end }}
+        {{- with (.Values.hub).url }}
+        {{- if not (and $.Values.hub.tlsSecret (hasPrefix "https:" .)) }}{{ fail "hub.url needs https:// and hub.tlsSecret" }}{{ end }}
+        - {name: FLYBALL_HUB, value: {{ quote . }}}
+        - {name: FLYBALL_HUB_TLS, value: /etc/hub}
+        {{- end }}
         {{- with (.Values.page).url }}
         - {name: FLYBALL_PAGE_URL, value: {{ quote . }}}
         {{- end }}
@@ -151,6 +156,7 @@ spec:
         {{- $secrets := dict }}
         {{- if and .Values.etcd.endpoints .Values.etcd.tlsSecret }}{{ $_ := set $secrets "etcd" .Values.etcd.tlsSecret }}{{ end }}
         {{- with (.Values.approvals).keySecret }}{{ $_ := set $secrets "approvals" . }}{{ end }}
+        {{- if (.Values.hub).url }}{{ $_ := set $secrets "hub" .Values.hub.tlsSecret }}{{ end }}
         {{- if $secrets }}
         volumeMounts:
         {{- range $name, $_ := $secrets }}

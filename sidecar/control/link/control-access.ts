@@ -1,12 +1,10 @@
 // Reads the credentials with which a sidecar and the control plane authenticate each other.
 
-import { isIP } from 'node:net';
-import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
 import { isLoopback } from '../../../runtime/loopback.ts';
 import { oddCharacterHint } from '../../../runtime/odd-character.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { readTextFile } from '../../../runtime/text-file.ts';
+import { readCertificates, readCredential } from '../../../wire/channel.ts';
 import { hostOf } from '../../settings/control-addresses.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
@@ -31,11 +29,17 @@ export async function readAccess(
   if (!isEncrypted && !isLoopback(hostOf(address)))
     throw new Problem('FORBIDDEN', 'a replica on another machine is reached by https:// alone');
   const metadata = new Metadata();
-  const token = await read(files.controlToken);
+  const token = await readCredential(files.controlToken);
   if (token !== null)
     metadata.set('authorization', `Bearer ${toToken(token.toString(), files.controlToken)}`);
   if (!isEncrypted) return { credentials: credentials.createInsecure(), metadata, options: {} };
-  return { ...(await readCertificates(files, hostOf(address))), metadata };
+  const certificates = await readCertificates(
+    [files.controlCa, files.controlCert, files.controlKey],
+    hostOf(address),
+    (cert, key) =>
+      `the files of --control-ca, --control-cert and --control-key are no certificates and key${oddCharacterHint(cert, '--control-cert')}${oddCharacterHint(key, '--control-key')}`,
+  );
+  return { ...certificates, metadata };
 }
 
 function toToken(text: string, path = ''): string {
@@ -45,36 +49,4 @@ function toToken(text: string, path = ''): string {
     'INVALID',
     `the file ${path} must hold one token, as one line of ASCII${oddCharacterHint(text)}`,
   );
-}
-
-async function readCertificates(
-  files: AccessFiles,
-  host: string,
-): Promise<Pick<StreamAccess, 'credentials' | 'options'>> {
-  const [ca, cert, key] = await Promise.all([
-    read(files.controlCa),
-    read(files.controlCert),
-    read(files.controlKey),
-  ]);
-  // grpc-js sends an IP address as the server name, which Node rejects (RFC 6066 allows only host names). The
-  // certificate is still checked against the address.
-  const options = isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': 'localhost' };
-  const verify = {
-    checkServerIdentity: (_: string, peer: PeerCertificate) => checkServerIdentity(host, peer),
-  };
-  try {
-    return { credentials: credentials.createSsl(ca, key, cert, verify), options };
-  } catch (error) {
-    const message = `the files of --control-ca, --control-cert and --control-key are no certificates and key${oddCharacterHint(`${cert}`, '--control-cert')}${oddCharacterHint(`${key}`, '--control-key')}`;
-    throw new Problem('INVALID', message, error);
-  }
-}
-
-async function read(path: string | undefined): Promise<Buffer | null> {
-  if (path === undefined) return null;
-  try {
-    return Buffer.from(await readTextFile(path));
-  } catch (error) {
-    throw new Problem('INVALID', `the file ${path} cannot be read`, error);
-  }
 }

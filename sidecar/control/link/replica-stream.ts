@@ -11,7 +11,7 @@ import {
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { toConnectionError } from '../../../runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
+import { CHANNEL_OPTIONS } from '../../../wire/channel.ts';
 import { type Received, toDefinition } from '../../../wire/service-definition.ts';
 import type { StreamAccess } from './control-access.ts';
 
@@ -38,20 +38,6 @@ const WELCOME_TIMEOUT_MS = 5_000;
 
 /** The timeout from `close` until the stream has ended. */
 const CLOSE_TIMEOUT_MS = 1_000;
-
-const CHANNEL_OPTIONS = {
-  // A replica that sends nothing for the sum of these two times counts as unavailable.
-  'grpc.keepalive_time_ms': 10_000,
-  'grpc.keepalive_timeout_ms': 5_000,
-  'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
-  // The proxy in the environment is only for the calls of agents.
-  'grpc.enable_http_proxy': 0,
-  'grpc.service_config_disable_resolution': 1,
-  'grpc.enable_retries': 0,
-  // Each stream gets its own connection, so that `replica-link.ts` controls retries and credentials are read again.
-  'grpc.use_local_subchannel_pool': 1,
-  'grpc.enable_channelz': 0,
-};
 
 const CONNECT = toDefinition(ControlService.method.connect);
 

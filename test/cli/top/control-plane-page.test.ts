@@ -62,6 +62,18 @@ const IDENTITY = {
 };
 
 describe('the page of the control plane', () => {
+  it('shows the spend of each cluster at a hub, and whom it waits for', () => {
+    const bound = { unit: 'USD', windowSeconds: 0, period: 'Month' } as const;
+    const eu = { cluster: 'eu', ...NAMED, bound, key: {}, spent: 1_500_000, held: 250_000, silentMs: 60_000 };
+    const views = [
+      answer('a', {}, { clusters: [eu], awaited: ['us'] }),
+      answer('b', {}, { awaited: ['us'] }),
+    ];
+    const lines = controlPlanePage(toControlPlaneView(views));
+    expect(lines.filter((line) => line.includes('until us has reported'))).toHaveLength(1);
+    expect(lines.at(-1)).toMatch(/^eu +default\/p +calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
+  });
+
   it('puts together what all replicas say', () => {
     const view = toControlPlaneView([
       answer('a', {}, { limits: [{ ...LIMIT, limit: 'slow', usedPercent: 1, key: {} }], omittedKeys: 2 }),

@@ -161,6 +161,38 @@ describe('a restore', () => {
     expect(saved.map(({ periodEndMs }) => periodEndMs > wallMs)).not.toContain(false);
   });
 
+  const chunk = { holder: 'h', periodEndMs: START_MS + DAY_MS, leasedTotal: 50, returned: 0, most: 50 };
+  it.each([
+    ['forgets the chunk of a cluster', { chunk }, []],
+    [
+      'adds only the percentage at a hub',
+      { accounts: [{ ...chunk, cluster: 'eu', leasedBefore: 0, spent: 0 }] },
+      [150],
+    ],
+  ])('of a budget over all clusters, %s', async (_, totals, expected) => {
+    const documents = readDocuments([POLICY.replace('"Day"', '"Day","scope":"AllClusters"')]);
+    await new Registry(lost, clock).publish({ documents, by: 'ann', conditions: [] });
+    const claim = await put(lost, claimKey(SHARD), '');
+    const name = {
+      ruleId: 'RateLimitPolicy/default/test/all/Requests//Day',
+      kind: 'key',
+      payer: '',
+      key: [],
+    } as const;
+    const record = {
+      ...name,
+      used: 50,
+      wallMs,
+      mostAllowed: 1_000,
+      periodEndMs: chunk.periodEndMs,
+      ...totals,
+    };
+    const epoch = claim.kind === 'written' ? claim.revision : 0;
+    await new UseTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records: [record] });
+    await restoreFrom(await save());
+    expect((await readSavedUse(store, SHARD)).map(({ used }) => used)).toEqual(expected);
+  });
+
   it('brings back each call of the usage history once, also from the middle of a fold', async () => {
     const intake = new UsageIntake(lost, clock);
     const report = async (seq: number): Promise<void> => {

@@ -68,7 +68,10 @@ export class ScriptedControl {
 
   private constructor(name: string) {
     this.#name = name;
-    addService(this.#server, ControlService, { connect: (stream) => this.#accept(stream) });
+    addService(this.#server, ControlService, {
+      connect: (stream) => this.#accept(stream),
+      draw: (_, respond) => respond({ details: 'this is no hub' }),
+    });
     this.#listener = createServer((socket) => {
       this.#sockets.add(socket);
       socket.once('close', () => this.#sockets.delete(socket));

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLUBAoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIAEIJCgdtZXNzYWdlIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkiywMKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSAASKQoGcHJpY2VzGLQBIAEoCzIWLmZseWJhbGwudjEuTGlzdFByaWNlc0gAEiUKBmxhYmVscxjwASABKAsyEi5mbHliYWxsLnYxLkxhYmVsc0gAQgkKB21lc3NhZ2UiYgoGTGFiZWxzEigKA3BvZBgBIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzEi4KCW5hbWVzcGFjZRgCIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzIooBCg9WZXJzaW9uZWRMYWJlbHMSNwoGbGFiZWxzGAEgAygLMicuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMuTGFiZWxzRW50cnkSDwoHdmVyc2lvbhgCIAEoBBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjYKDUxhYmVsc0FwcGxpZWQSDgoGZGlnZXN0GAEgASgJEhUKDWNoYW5nZWRfYXRfbXMYAiABKAMiIAoKTGlzdFByaWNlcxISCgpjb21wcmVzc2VkGAEgASgMIr0BCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkSFgoNcHJpY2VzX2RpZ2VzdBi0ASABKAkSFwoOZm9sbG93c19sYWJlbHMY8AEgASgIIroBCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSGQoQc2lkZWNhcl9zZXR0aW5ncxiqASABKAkSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMi7gMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJEiwKC3Nsb3Rfc2hhcmVzGCogAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydCKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyKPAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgISgQIEBARUghhbG9uZV9tcyKCBAoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSFAoLcG9kX3Nlc3Npb24Y3AEgASgIEg8KB2Nvc3RfYXQYDSADKA0SFAoMY29zdF9hbW91bnRzGA4gAygBEhAKCG1ldGVyaW5nGA8gASgJEhMKC21heF9ob2xkX21zGBAgASgNEhMKC2NhbGxlcl9oYXNoGBEgASgHEg8KB3J1bm5pbmcYEiABKAgSDwoHcGF0aWVudBgTIAEoCBIlCgZvdXRwdXQYFCABKAsyFS5mbHliYWxsLnYxLk91dHB1dENhcBISCgpoZWxkX2ZpcnN0GBUgASgIEgwKBHN1bXMYWiADKAESKAoEa2V5cxj6ASADKAsyGS5mbHliYWxsLnYxLkFzay5LZXlzRW50cnkaKwoJS2V5c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMi6wIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMSEQoIaG9sZHNfbXMYmwEgASgNEhQKDGxlYXNlc19zbG90cxgMIAEoCBImCgtzbG90X3NoYXJlcxgNIAMoCzIRLmZseWJhbGwudjEuU2hhcmUiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi+gEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIEigKBnNoYWRvdxgKIAEoCzIYLmZseWJhbGwudjEuU2hhZG93RGVuaWFsQg0KC19vdXRwdXRfY2FwIn8KDFNoYWRvd0RlbmlhbBIVCg1yZWZ1c2VkX2NsYXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgd3YWl0X21zGAMgASgDEiUKBmxpbWl0cxgEIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0EhAKCG92ZXJmbG93GAUgASgIIm4KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAESDQoFYWhlYWQYBCABKAESDAoEZGVidBgFIAEoARIQCghyZXNlcnZlZBgGIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMyWAoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAFiBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSLUBAoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIAEIJCgdtZXNzYWdlIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkiywMKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSAASKQoGcHJpY2VzGLQBIAEoCzIWLmZseWJhbGwudjEuTGlzdFByaWNlc0gAEiUKBmxhYmVscxjwASABKAsyEi5mbHliYWxsLnYxLkxhYmVsc0gAQgkKB21lc3NhZ2UiYgoGTGFiZWxzEigKA3BvZBgBIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzEi4KCW5hbWVzcGFjZRgCIAEoCzIbLmZseWJhbGwudjEuVmVyc2lvbmVkTGFiZWxzIooBCg9WZXJzaW9uZWRMYWJlbHMSNwoGbGFiZWxzGAEgAygLMicuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMuTGFiZWxzRW50cnkSDwoHdmVyc2lvbhgCIAEoBBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjYKDUxhYmVsc0FwcGxpZWQSDgoGZGlnZXN0GAEgASgJEhUKDWNoYW5nZWRfYXRfbXMYAiABKAMiIAoKTGlzdFByaWNlcxISCgpjb21wcmVzc2VkGAEgASgMIr0BCgVIZWxsbxIQCghpbnN0YW5jZRgBIAEoCRIMCgRuYW1lGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRINCgVhZ2VudBgEIAEoCRIPCgd2ZXJzaW9uGAUgASgJEg8KB2xpbmVhZ2UYBiABKAkSEAoIcmV2aXNpb24YByABKAMSDQoFcGxhY2UYCCABKAkSFgoNcHJpY2VzX2RpZ2VzdBi0ASABKAkSFwoOZm9sbG93c19sYWJlbHMY8AEgASgIIroBCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSGQoQc2lkZWNhcl9zZXR0aW5ncxiqASABKAkSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJoCgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXAiLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMi7gMKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJEiwKC3Nsb3Rfc2hhcmVzGCogAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydCKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyKPAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgISgQIEBARUghhbG9uZV9tcyKCBAoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSFAoLcG9kX3Nlc3Npb24Y3AEgASgIEg8KB2Nvc3RfYXQYDSADKA0SFAoMY29zdF9hbW91bnRzGA4gAygBEhAKCG1ldGVyaW5nGA8gASgJEhMKC21heF9ob2xkX21zGBAgASgNEhMKC2NhbGxlcl9oYXNoGBEgASgHEg8KB3J1bm5pbmcYEiABKAgSDwoHcGF0aWVudBgTIAEoCBIlCgZvdXRwdXQYFCABKAsyFS5mbHliYWxsLnYxLk91dHB1dENhcBISCgpoZWxkX2ZpcnN0GBUgASgIEgwKBHN1bXMYWiADKAESKAoEa2V5cxj6ASADKAsyGS5mbHliYWxsLnYxLkFzay5LZXlzRW50cnkaKwoJS2V5c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMi6wIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMSEQoIaG9sZHNfbXMYmwEgASgNEhQKDGxlYXNlc19zbG90cxgMIAEoCBImCgtzbG90X3NoYXJlcxgNIAMoCzIRLmZseWJhbGwudjEuU2hhcmUiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi+gEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIEigKBnNoYWRvdxgKIAEoCzIYLmZseWJhbGwudjEuU2hhZG93RGVuaWFsQg0KC19vdXRwdXRfY2FwIn8KDFNoYWRvd0RlbmlhbBIVCg1yZWZ1c2VkX2NsYXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgd3YWl0X21zGAMgASgDEiUKBmxpbWl0cxgEIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0EhAKCG92ZXJmbG93GAUgASgIIm4KCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAESDQoFYWhlYWQYBCABKAESDAoEZGVidBgFIAEoARIQCghyZXNlcnZlZBgGIAEoASKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMiawoLRHJhd1JlcXVlc3QSDQoFc2hhcmQYASABKA0SDwoHc2Vzc2lvbhgCIAEoCRITCgtpc19jb21wbGV0ZRgDIAEoCBInCgZjaHVua3MYBCADKAsyFy5mbHliYWxsLnYxLkNodW5rUmVwb3J0IlcKDERyYXdSZXNwb25zZRIPCgdzZXNzaW9uGAEgASgJEicKBmNodW5rcxgCIAMoCzIXLmZseWJhbGwudjEuQ2h1bmtBbnN3ZXISDQoFb3duZXIYAyABKAkiRgoJQ2h1bmtOYW1lEg8KB3J1bGVfaWQYASABKAkSDAoEa2luZBgCIAEoCRILCgNrZXkYAyADKAkSDQoFcGF5ZXIYBCABKAkizQEKC0NodW5rUmVwb3J0EiMKBG5hbWUYASABKAsyFS5mbHliYWxsLnYxLkNodW5rTmFtZRIOCgZob2xkZXIYAiABKAkSFQoNcGVyaW9kX2VuZF9tcxgDIAEoARIUCgxsZWFzZWRfdG90YWwYBCABKAESEAoIcmV0dXJuZWQYBSABKAESDAoEbW9zdBgGIAEoARINCgVsZXZlbBgHIAEoARIMCgRkZWJ0GAggASgBEg4KBndhbnRlZBgJIAEoARIPCgdsYWNraW5nGAogASgBIv0BCgtDaHVua0Fuc3dlchIjCgRuYW1lGAEgASgLMhUuZmx5YmFsbC52MS5DaHVua05hbWUSDgoGaG9sZGVyGAIgASgJEhUKDXBlcmlvZF9lbmRfbXMYAyABKAESFAoMbGVhc2VkX3RvdGFsGAQgASgBEhAKCHJldHVybmVkGAUgASgBEgwKBG1vc3QYBiABKAESFQoNbGVhc2VkX2JlZm9yZRgHIAEoARINCgVzaGFyZRgIIAEoARIRCgllbHNld2hlcmUYCSABKAESFQoIdW50aWxfbXMYCiABKAFIAIgBARIPCgdyZWZ1c2FsGAsgASgJQgsKCV91bnRpbF9tczKTAQoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAESOQoERHJhdxIXLmZseWJhbGwudjEuRHJhd1JlcXVlc3QaGC5mbHliYWxsLnYxLkRyYXdSZXNwb25zZWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_task_store]);
 
 /**
  * A message from a sidecar to a replica.
@@ -2290,6 +2290,300 @@ export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 38);
 
 /**
+ * The chunks that a cluster holds in one shard.
+ *
+ * @generated from message flyball.v1.DrawRequest
+ */
+export type DrawRequest = Message<"flyball.v1.DrawRequest"> & {
+  /**
+   * From 0 to 63.
+   *
+   * @generated from field: uint32 shard = 1;
+   */
+  shard: number;
+
+  /**
+   * As in the last response; empty before the first.
+   *
+   * @generated from field: string session = 2;
+   */
+  session: string;
+
+  /**
+   * With this request, the cluster has listed every chunk in this session.
+   *
+   * @generated from field: bool is_complete = 3;
+   */
+  isComplete: boolean;
+
+  /**
+   * At most 100.
+   *
+   * @generated from field: repeated flyball.v1.ChunkReport chunks = 4;
+   */
+  chunks: ChunkReport[];
+};
+
+/**
+ * Describes the message flyball.v1.DrawRequest.
+ * Use `create(DrawRequestSchema)` to create a new message.
+ */
+export const DrawRequestSchema: GenMessage<DrawRequest> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 39);
+
+/**
+ * The hub's response. All that it leases is saved.
+ *
+ * @generated from message flyball.v1.DrawResponse
+ */
+export type DrawResponse = Message<"flyball.v1.DrawResponse"> & {
+  /**
+   * When it changes, the cluster lists all its chunks again.
+   *
+   * @generated from field: string session = 1;
+   */
+  session: string;
+
+  /**
+   * An answer for each report, and for each chunk that the hub recalls.
+   *
+   * @generated from field: repeated flyball.v1.ChunkAnswer chunks = 2;
+   */
+  chunks: ChunkAnswer[];
+
+  /**
+   * Set alone, if another replica owns the shard: its HOST:PORT.
+   *
+   * @generated from field: string owner = 3;
+   */
+  owner: string;
+};
+
+/**
+ * Describes the message flyball.v1.DrawResponse.
+ * Use `create(DrawResponseSchema)` to create a new message.
+ */
+export const DrawResponseSchema: GenMessage<DrawResponse> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 40);
+
+/**
+ * One key of a budget.
+ *
+ * @generated from message flyball.v1.ChunkName
+ */
+export type ChunkName = Message<"flyball.v1.ChunkName"> & {
+  /**
+   * The id of the rule.
+   *
+   * @generated from field: string rule_id = 1;
+   */
+  ruleId: string;
+
+  /**
+   * `key`, `overflow` or `last-resort`.
+   *
+   * @generated from field: string kind = 2;
+   */
+  kind: string;
+
+  /**
+   * The values of the key.
+   *
+   * @generated from field: repeated string key = 3;
+   */
+  key: string[];
+
+  /**
+   * Whose key quota a client-supplied key counts against.
+   *
+   * @generated from field: string payer = 4;
+   */
+  payer: string;
+};
+
+/**
+ * Describes the message flyball.v1.ChunkName.
+ * Use `create(ChunkNameSchema)` to create a new message.
+ */
+export const ChunkNameSchema: GenMessage<ChunkName> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 41);
+
+/**
+ * A cluster's totals for one key and period. All numbers are whole, and below 2^53.
+ *
+ * @generated from message flyball.v1.ChunkReport
+ */
+export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
+  /**
+   * The key.
+   *
+   * @generated from field: flyball.v1.ChunkName name = 1;
+   */
+  name?: ChunkName | undefined;
+
+  /**
+   * New for each chunk. What the hub leased to an earlier holder counts as spent.
+   *
+   * @generated from field: string holder = 2;
+   */
+  holder: string;
+
+  /**
+   * The end of the period, in milliseconds since 1970; 0 if the chunk is closed.
+   *
+   * @generated from field: double period_end_ms = 3;
+   */
+  periodEndMs: number;
+
+  /**
+   * As in the last answer.
+   *
+   * @generated from field: double leased_total = 4;
+   */
+  leasedTotal: number;
+
+  /**
+   * Units that the cluster has returned.
+   *
+   * @generated from field: double returned = 5;
+   */
+  returned: number;
+
+  /**
+   * As in the last answer.
+   *
+   * @generated from field: double most = 6;
+   */
+  most: number;
+
+  /**
+   * Units that are unspent, including the shares of sidecars.
+   *
+   * @generated from field: double level = 7;
+   */
+  level: number;
+
+  /**
+   * Units used beyond the chunk.
+   *
+   * @generated from field: double debt = 8;
+   */
+  debt: number;
+
+  /**
+   * Units that the cluster wants to hold.
+   *
+   * @generated from field: double wanted = 9;
+   */
+  wanted: number;
+
+  /**
+   * Units that waiting calls lack.
+   *
+   * @generated from field: double lacking = 10;
+   */
+  lacking: number;
+};
+
+/**
+ * Describes the message flyball.v1.ChunkReport.
+ * Use `create(ChunkReportSchema)` to create a new message.
+ */
+export const ChunkReportSchema: GenMessage<ChunkReport> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 42);
+
+/**
+ * The hub's totals for one cluster, key and period. All numbers are whole, and below 2^53.
+ *
+ * @generated from message flyball.v1.ChunkAnswer
+ */
+export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
+  /**
+   * As in the report.
+   *
+   * @generated from field: flyball.v1.ChunkName name = 1;
+   */
+  name?: ChunkName | undefined;
+
+  /**
+   * As in the report.
+   *
+   * @generated from field: string holder = 2;
+   */
+  holder: string;
+
+  /**
+   * The end of the period, in milliseconds since 1970.
+   *
+   * @generated from field: double period_end_ms = 3;
+   */
+  periodEndMs: number;
+
+  /**
+   * Units leased to the cluster in this period.
+   *
+   * @generated from field: double leased_total = 4;
+   */
+  leasedTotal: number;
+
+  /**
+   * Units that the cluster has returned.
+   *
+   * @generated from field: double returned = 5;
+   */
+  returned: number;
+
+  /**
+   * The cluster's largest chunk in this period. Its sidecars hold at most that.
+   *
+   * @generated from field: double most = 6;
+   */
+  most: number;
+
+  /**
+   * How much of `leased_total` went to earlier holders.
+   *
+   * @generated from field: double leased_before = 7;
+   */
+  leasedBefore: number;
+
+  /**
+   * Units that the cluster should hold.
+   *
+   * @generated from field: double share = 8;
+   */
+  share: number;
+
+  /**
+   * Units that are free, or held by other connected clusters.
+   *
+   * @generated from field: double elsewhere = 9;
+   */
+  elsewhere: number;
+
+  /**
+   * When the key's amount falls, in milliseconds since 1970. The cluster then returns its chunk.
+   *
+   * @generated from field: optional double until_ms = 10;
+   */
+  untilMs?: number | undefined;
+
+  /**
+   * Why nothing is leased: `unknown` (no such budget), `period` (it ends at another time) or `overflow`; or empty.
+   *
+   * @generated from field: string refusal = 11;
+   */
+  refusal: string;
+};
+
+/**
+ * Describes the message flyball.v1.ChunkAnswer.
+ * Use `create(ChunkAnswerSchema)` to create a new message.
+ */
+export const ChunkAnswerSchema: GenMessage<ChunkAnswer> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 43);
+
+/**
  * The service of one control replica.
  *
  * Shared limits are divided into 64 shards, and each shard has one owner among the replicas. A sidecar keeps one stream to
@@ -2317,6 +2611,21 @@ export const ControlService: GenService<{
     methodKind: "bidi_streaming";
     input: typeof ConnectRequestSchema;
     output: typeof ConnectResponseSchema;
+  },
+  /**
+   * Sent to a hub by the owner of a shard in a cluster, one at a time: it reports its chunks of budgets, and gets more.
+   * Both sides keep running totals, so a draw that is lost, repeated or late changes nothing.
+   *
+   * - PERMISSION_DENIED: the replica is no hub, or the certificate's common name is not among its clusters.
+   * - INVALID_ARGUMENT: the message is invalid. The status names the field.
+   * - ABORTED: no replica serves the shard at the moment.
+   *
+   * @generated from rpc flyball.v1.ControlService.Draw
+   */
+  draw: {
+    methodKind: "unary";
+    input: typeof DrawRequestSchema;
+    output: typeof DrawResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_flyball_v1_control_service, 0);

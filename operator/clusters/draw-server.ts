@@ -1,0 +1,43 @@
+// The hub's end of the link: it checks who draws, and passes the draw to the owner of its shard.
+
+import { create } from '@bufbuild/protobuf';
+import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import { type ControlService, DrawResponseSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import { readDraw, toChunkMessage } from '../../wire/draw-message.ts';
+import type { Handlers } from '../../wire/service-definition.ts';
+
+/** A replica of a hub. */
+export type DrawServer = {
+  readonly clusters: readonly string[];
+  /** The address of the shard's owner, if that is another replica. */
+  ownerOf(shard: number): string | undefined;
+  shardAt(shard: number): { draw(cluster: string, draw: Draw): Promise<DrawReply | undefined> } | undefined;
+};
+
+/** Answers one draw. `server` is undefined unless this is a hub. Never rejects. */
+export async function serveDraw(
+  server: DrawServer | undefined,
+  ...[call, respond]: Parameters<Handlers<typeof ControlService>['draw']>
+): Promise<void> {
+  try {
+    if (server === undefined) throw new Problem('FORBIDDEN', 'this is no hub: start it with --clusters');
+    const cluster = String(call.getAuthContext().sslPeerCertificate?.subject?.CN ?? '');
+    if (!server.clusters.includes(cluster))
+      throw new Problem('FORBIDDEN', `the certificate names "${cluster}": add that to the hub's --clusters`);
+    if (call.request.message === undefined) throw new Problem('INVALID', 'the message is no DrawRequest');
+    const draw = readDraw(call.request.message);
+    const owner = server.ownerOf(draw.shard);
+    if (owner !== undefined) return respond(null, create(DrawResponseSchema, { owner }));
+    const reply = await server.shardAt(draw.shard)?.draw(cluster, draw);
+    if (reply === undefined) throw new Problem('CONFLICT', 'no replica of the hub serves the shard now');
+    const chunks = reply.chunks.map((answer) => ({
+      ...toChunkMessage(answer),
+      refusal: answer.refusal ?? '',
+    }));
+    respond(null, create(DrawResponseSchema, { session: reply.session, chunks }));
+  } catch (error) {
+    const { meaning, message } = toProblem(error);
+    respond({ code: meaning.grpcCode, details: message });
+  }
+}

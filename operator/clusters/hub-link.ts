@@ -1,0 +1,142 @@
+// The connections of one replica to its hub: one to each hub replica that it draws from.
+
+import { join } from 'node:path';
+import { create } from '@bufbuild/protobuf';
+import { Client, status } from '@grpc/grpc-js';
+import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import {
+  ControlService,
+  DrawRequestSchema,
+  type DrawResponse,
+} from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { toConnectionError } from '../../runtime/grpc-connection-error.ts';
+import type { Log, LogFields } from '../../runtime/log.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { CHANNEL_OPTIONS, readCertificates } from '../../wire/channel.ts';
+import { readDrawReply, toChunkMessage } from '../../wire/draw-message.ts';
+import { toDefinition } from '../../wire/service-definition.ts';
+import type { HubSettings } from './hub-settings.ts';
+
+const DRAW = toDefinition(ControlService.method.draw);
+const DEADLINE_MS = 2_000;
+
+/** A connection that has failed is kept this long, so that the draws of all shards do not each open another. */
+const REOPEN_MS = 1_000;
+
+/** The same warning is logged at most this often. */
+const QUIET_MS = 60_000;
+
+const REFUSALS = {
+  unknown: 'the hub has no such budget: give both the same names, unit, per, period and scope',
+  period: 'the period of a budget ends at another time at the hub: check timeZone, and both clocks',
+  overflow: 'the hub has no room for another key of a budget',
+};
+
+const NO_CONNECTION =
+  'cannot connect to the hub: check --hub, and that each side trusts the CA that signed the certificate of the other';
+
+export class HubLink {
+  readonly #address: string;
+  readonly #folder: string;
+  readonly #log: Log;
+  /** By HOST:PORT. */
+  readonly #clients = new Map<string, Promise<Client>>();
+  /** The hub replica that last answered for each shard. */
+  readonly #owners = new Map<number, string>();
+  readonly #warned = new Set<string>();
+
+  private constructor(url: URL, folder: string, log: Log) {
+    this.#address = `${url.hostname}:${url.port || 443}`;
+    this.#folder = folder;
+    this.#log = log;
+  }
+
+  /** Undefined without a hub. Rejects with a Problem (INVALID) for unusable settings or files. It does not connect. */
+  static async open({ hubUrl, hubTls, clusters }: HubSettings, log: Log): Promise<HubLink | undefined> {
+    if (hubUrl === undefined && hubTls === undefined) return undefined;
+    if (clusters !== undefined)
+      throw new Problem('INVALID', 'a hub has no hub of its own: give either --clusters or --hub');
+    if (hubUrl?.protocol !== 'https:' || hubTls === undefined)
+      throw new Problem('INVALID', 'give both --hub, as https://HOST:PORT, and --hub-tls');
+    const link = new HubLink(hubUrl, hubTls, log);
+    (await link.#connect(link.#address)).close();
+    return link;
+  }
+
+  /** Undefined if the draw has failed, which is logged. The hub may have applied it. Never rejects. */
+  async draw(draw: Draw): Promise<DrawReply | undefined> {
+    let address = this.#owners.get(draw.shard) ?? this.#address;
+    try {
+      let response = await this.#call(address, draw);
+      if (response.owner !== '') {
+        address = response.owner;
+        response = await this.#call(address, draw);
+      }
+      if (response.owner !== '') throw new Problem('UNAVAILABLE', 'the shard is changing its owner');
+      this.#owners.set(draw.shard, address);
+      const reply = readDrawReply(response);
+      for (const { name, refusal } of reply.chunks)
+        if (refusal !== undefined) this.#warn(REFUSALS[refusal], { limit: name.ruleId });
+      return reply;
+    } catch (error) {
+      this.#owners.delete(draw.shard);
+      const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
+      const isCut = code === status.UNAVAILABLE;
+      const problem = toConnectionError(details);
+      this.#warn(isCut ? NO_CONNECTION : 'a draw from the hub failed', { address, problem }, code);
+      return undefined;
+    }
+  }
+
+  close(): void {
+    for (const [address, client] of this.#clients) this.#drop(address, client);
+  }
+
+  async #call(address: string, { chunks, ...draw }: Draw): Promise<DrawResponse> {
+    const opening = this.#clients.get(address) ?? this.#connect(address);
+    this.#clients.set(address, opening);
+    const request = { message: create(DrawRequestSchema, { ...draw, chunks: chunks.map(toChunkMessage) }) };
+    const { path, requestSerialize, responseDeserialize } = DRAW;
+    try {
+      const client = await opening;
+      const terms = { deadline: Date.now() + DEADLINE_MS };
+      return await new Promise((resolve, reject) => {
+        client.makeUnaryRequest(
+          path,
+          requestSerialize,
+          responseDeserialize,
+          request,
+          terms,
+          (error, reply) => (reply === undefined ? reject(error) : resolve(reply)),
+        );
+      });
+    } catch (error) {
+      setTimeout(() => this.#drop(address, opening), REOPEN_MS).unref();
+      throw error;
+    }
+  }
+
+  async #connect(address: string): Promise<Client> {
+    const file = (name: string): string => join(this.#folder, name);
+    const { credentials, options } = await readCertificates(
+      [file('ca.crt'), file('tls.crt'), file('tls.key')],
+      new URL(`https://${address}`).hostname.replace(/^\[|\]$/g, ''),
+      () => `ca.crt, tls.crt and tls.key in ${this.#folder} are no certificates and key that fit`,
+    );
+    return new Client(address, credentials, { ...CHANNEL_OPTIONS, ...options });
+  }
+
+  #drop(address: string, opening: Promise<Client>): void {
+    if (this.#clients.get(address) !== opening) return;
+    this.#clients.delete(address);
+    opening.then((client) => client.close()).catch(() => undefined);
+  }
+
+  #warn(message: string, fields: LogFields, kind: unknown = fields.limit): void {
+    const key = `${message} ${kind}`;
+    if (this.#warned.has(key)) return;
+    this.#warned.add(key);
+    setTimeout(() => this.#warned.delete(key), QUIET_MS).unref();
+    this.#log.warn(message, fields);
+  }
+}

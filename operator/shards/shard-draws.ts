@@ -1,0 +1,115 @@
+// The draws of one owned shard. In a cluster it sends them to the hub. At a hub it answers them, and saves which
+// clusters are still awaited in etcd at /flyball/v1/clusters/awaited/SHARD. Without that key, all are awaited.
+
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { ShardOwner } from '../../core/lease/owner/shard-owner.ts';
+import type { Awaited, ChunkRole, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import type { HubLink } from '../clusters/hub-link.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
+import { parseJsonMap } from '../store/json-map.ts';
+import { KEY_PREFIX, type Store } from '../store/store.ts';
+import type { Ownership } from './use-table.ts';
+
+export const AWAITED_PREFIX = `${KEY_PREFIX}v1/clusters/awaited/`;
+
+/** A control plane has at most one of these. */
+export type HubPlace = {
+  /** The clusters that it serves as their hub. */
+  readonly clusters?: readonly string[] | undefined;
+  readonly hubLink?: Pick<HubLink, 'draw'> | undefined;
+};
+
+type Options = Ownership & HubPlace & { readonly store: Store; readonly clock: Clock; readonly log: Log };
+
+/** Retry interval after a store failure. */
+const RETRY_MS = 1_000;
+
+export class ShardDraws {
+  readonly #options: Options;
+  readonly #key: string;
+  /** Called when the owner has work to do. */
+  readonly #wake: (owner: ShardOwner) => void;
+  /** The draws that wait for their write, by cluster. */
+  readonly #open = new Map<string, (reply: DrawReply | undefined) => void>();
+  /** What this owner last saved. */
+  #saved: Awaited | undefined;
+  #isSaving = false;
+
+  constructor(options: Options, wake: (owner: ShardOwner) => void) {
+    this.#options = options;
+    this.#key = AWAITED_PREFIX + String(options.shard).padStart(2, '0');
+    this.#wake = wake;
+  }
+
+  /** The role of a new owner. Rejects with the Problems of the store. */
+  async load(): Promise<{ readonly chunks?: ChunkRole }> {
+    const { store, clusters, hubLink } = this.#options;
+    const id = randomUUID();
+    if (clusters === undefined) return hubLink === undefined ? {} : { chunks: { id, kind: 'cluster' } };
+    const { awaited } = parseJsonMap((await store.read(this.#key)).entries[0]?.value ?? '');
+    return { chunks: { id, kind: 'hub', clusters, awaited: isAwaited(awaited) ? awaited : undefined } };
+  }
+
+  /** At a hub. Resolves once the reply is saved; to undefined if the cluster draws again or the ownership ends first. */
+  take(owner: ShardOwner, cluster: string, draw: Draw): Promise<DrawReply | undefined> {
+    this.#open.get(cluster)?.(undefined);
+    return new Promise((resolve) => {
+      this.#open.set(cluster, resolve);
+      owner.ledger?.take(cluster, draw, this.#options.clock.nowMs());
+      this.#wake(owner);
+    });
+  }
+
+  /** Sends the draw and the replies that are ready. Call it only while the owner may grant. */
+  flush(owner: ShardOwner): void {
+    const nowMs = this.#options.clock.nowMs();
+    const draw = owner.holder?.takeDraw(nowMs);
+    if (draw !== undefined) void this.#send(owner, draw);
+    if (owner.ledger === undefined) return;
+    for (const [cluster, resolve] of this.#open) {
+      const reply = owner.ledger.takeReply(cluster, nowMs);
+      if (reply === undefined) continue;
+      this.#open.delete(cluster);
+      resolve(reply);
+    }
+    const { awaited } = owner.ledger;
+    if (!this.#isSaving && awaited !== this.#saved) void this.#save(awaited);
+  }
+
+  abandon(): void {
+    for (const resolve of this.#open.values()) resolve(undefined);
+    this.#open.clear();
+  }
+
+  async #send(owner: ShardOwner, draw: Draw): Promise<void> {
+    const { hubLink, clock } = this.#options;
+    const reply = await hubLink?.draw(draw);
+    if (reply === undefined) owner.holder?.failed(clock.nowMs());
+    else owner.holder?.take(reply, clock.nowMs());
+    this.#wake(owner);
+  }
+
+  /** Nothing waits for this write: with an older value, the next owner only awaits more. */
+  async #save(awaited: Awaited): Promise<void> {
+    const { store, shard, epoch, log } = this.#options;
+    this.#isSaving = true;
+    try {
+      const claim = { kind: 'unchanged', key: claimKey(shard), modRevision: epoch } as const;
+      await store.write([claim], [{ kind: 'put', key: this.#key, value: JSON.stringify({ awaited }) }]);
+      this.#saved = awaited;
+    } catch (error) {
+      log.debug('the awaited clusters were not saved', { shard, error });
+      await pause(RETRY_MS, undefined, { ref: false });
+    }
+    this.#isSaving = false;
+  }
+}
+
+function isAwaited(data: unknown): data is Awaited {
+  const isPair = (pair: unknown): boolean =>
+    Array.isArray(pair) && pair.length === 2 && pair.every((text) => typeof text === 'string');
+  return Array.isArray(data) && data.every(isPair);
+}

@@ -1,0 +1,124 @@
+// The link between a cluster and the replicas of a hub, over TLS on loopback.
+
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import type { ChunkReport, Draw } from '../../../core/lease/protocol/chunk-messages.ts';
+import { HubLink } from '../../../operator/clusters/hub-link.ts';
+import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
+import type { LogFields } from '../../../runtime/log.ts';
+import { type Authority, createAuthority } from '../../certificate.ts';
+import { createFolder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { SILENT } from '../../silent-log.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { writeHubTls } from './hub-files.ts';
+
+const POLICY = policyOf([
+  '{name: all, unit: Requests, budget: {limit: 9, period: Total, scope: AllClusters}}',
+]);
+const PATIENCE = { timeout: 60_000 };
+const EMPTY: Draw = { shard: 0, session: '', isComplete: false, chunks: [] };
+const REPORT: ChunkReport = {
+  name: { ruleId: 'other', kind: 'key', key: [], payer: '' },
+  holder: 'first',
+  ...{ periodEndMs: 1, leasedTotal: 0, returned: 0, most: 0, level: 0, debt: 0, wanted: 5, lacking: 1 },
+};
+
+const world = new ControlWorld();
+const folder = createFolder();
+let authority: Authority;
+let hub: WorldReplica;
+
+async function startHub(to: ControlWorld, clusters: readonly string[] | undefined): Promise<WorldReplica> {
+  const { certFile: tlsCert, keyFile: tlsKey } = await authority.issue('hub');
+  return to.start(POLICY, { settings: { clusters, tlsCert, tlsKey, tlsCa: authority.certFile } });
+}
+
+beforeAll(async () => {
+  authority = await createAuthority();
+  hub = await startHub(world, ['eu']);
+});
+
+afterAll(async () => {
+  await world.close();
+  authority.remove();
+  folder.remove();
+});
+
+async function openLink(cluster: string, { address }: WorldReplica, signer = authority) {
+  const warnings: string[] = [];
+  const warn = (message: string, fields?: LogFields): void =>
+    void warnings.push(`${message}: ${fields?.problem ?? fields?.limit}`);
+  const hubTls = await writeHubTls(folder, cluster, signer, authority);
+  const link = await HubLink.open({ hubUrl: new URL(`https://${address}`), hubTls }, { ...SILENT, warn });
+  onTestFinished(() => link?.close());
+  const draw = (changes: Partial<Draw> = {}) => link?.draw({ ...EMPTY, ...changes });
+  /** Draws until there is a warning with this text. */
+  const expectWarning = (text: string, changes?: Partial<Draw>): Promise<void> =>
+    expect.poll(async () => [await draw(changes), ...warnings].slice(1).join(), PATIENCE).toContain(text);
+  return { draw, warnings, expectWarning };
+}
+
+it('a replica of the hub names the owner of a shard, and the link follows', async () => {
+  const own = new ControlWorld();
+  onTestFinished(() => own.close());
+  const [first, second] = [await startHub(own, ['eu']), await startHub(own, ['eu'])];
+  await expect.poll(() => [...second.state.shards.values()], PATIENCE).toContain('serving');
+  const [shard = 0] = second.state.shards.keys();
+  const { draw } = await openLink('eu', first);
+  await expect.poll(() => draw({ shard }), PATIENCE).toMatchObject({ chunks: [] });
+  await second.close();
+  await expect.poll(() => draw({ shard }), PATIENCE).toMatchObject({ chunks: [] });
+});
+
+it('a budget that the hub does not have is logged once', async () => {
+  const { draw, warnings, expectWarning } = await openLink('eu', hub);
+  await expectWarning('the hub has no such budget', { chunks: [REPORT] });
+  await draw({ chunks: [REPORT] });
+  expect(warnings.filter((text) => text.includes('no such budget'))).toHaveLength(1);
+});
+
+it.each([
+  ['chunks.wanted is no whole number', { wanted: 0.5 }],
+  ['chunks.returned is above', { returned: 1 }],
+  ['chunks.name names no bucket', { name: { ...REPORT.name, payer: 'x'.repeat(20_000) } }],
+])('an invalid draw is refused: %s', async (text, change) => {
+  await (await openLink('eu', hub)).expectWarning(text, { chunks: [{ ...REPORT, ...change }] });
+});
+
+it('a certificate of another CA is refused, although it has the name of a cluster', async () => {
+  const other = await createAuthority();
+  onTestFinished(() => other.remove());
+  const { draw, expectWarning } = await openLink('eu', hub, other);
+  await expectWarning('each side trusts the CA');
+  expect(await draw()).toBeUndefined();
+});
+
+it('a renewed certificate is used without a restart', async () => {
+  const other = await createAuthority();
+  onTestFinished(() => other.remove());
+  const { draw } = await openLink('eu', hub, other);
+  expect(await draw()).toBeUndefined();
+  await writeHubTls(folder, 'eu', authority);
+  await expect.poll(() => draw(), PATIENCE).toBeDefined();
+});
+
+it('a control plane that is no hub says so', async () => {
+  const own = new ControlWorld();
+  onTestFinished(() => own.close());
+  await (await openLink('eu', await startHub(own, undefined))).expectWarning('start it with --clusters');
+});
+
+it.each([
+  ['--clusters needs --tls-ca', { clusters: ['eu'] }],
+  ['give both --hub', { hubUrl: new URL('https://127.0.0.1:1') }],
+  ['as https://', { hubUrl: new URL('http://127.0.0.1:1'), hubTls: folder.path }],
+  ['cannot be read', { hubUrl: new URL('https://127.0.0.1:1'), hubTls: folder.pathOf('none') }],
+])('a replica does not start with wrong settings: %s', async (text, settings) => {
+  await expect(new ControlWorld().start(POLICY, { settings })).rejects.toThrow(text);
+});
+
+it('--clusters takes each name once, and no empty one', () => {
+  const { parse } = HUB_SETTINGS.clusters.parser;
+  expect(parse('eu, us,eu')).toEqual({ kind: 'valid', value: ['eu', 'us'] });
+  expect(parse('eu,').kind).toBe('invalid');
+});

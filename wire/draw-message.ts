@@ -1,0 +1,66 @@
+// Converts the messages between a cluster and its hub. Their fields have the names of chunk-messages.ts.
+
+import { parseBucketName } from '../core/budgets/budget-name.ts';
+import type { BucketName } from '../core/key/durable-use.ts';
+import {
+  type ChunkAnswer,
+  type Draw,
+  type DrawReply,
+  MOST_CHUNKS,
+} from '../core/lease/protocol/chunk-messages.ts';
+import type { DrawRequest, DrawResponse } from '../proto/gen/flyball/v1/control_service_pb.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readId, readList, readWhole } from './field.ts';
+
+/** Several times the longest name that a call can have. */
+const MAX_NAME = 16_384;
+
+/** Encodes a report or an answer. */
+export function toChunkMessage<Part extends { readonly name: BucketName }>({ name, ...rest }: Part) {
+  return { ...rest, name: { ...name, key: [...name.key] } };
+}
+
+/** Throws a Problem (INVALID, TOO_LARGE) that names the first wrong field. */
+export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
+  const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
+    name: readName(chunk.name),
+    holder: readId('chunks.holder', chunk.holder),
+    level: readWhole('chunks.level', chunk.level, Number.MIN_SAFE_INTEGER),
+    ...readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most', 'debt', 'wanted', 'lacking']),
+  }));
+  if (reports.some(({ leasedTotal, returned }) => returned > leasedTotal))
+    throw new Problem('INVALID', 'chunks.returned is above chunks.leased_total');
+  return { shard, session, isComplete, chunks: reports };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
+  const answers = chunks.map((chunk) => ({
+    name: readName(chunk.name),
+    holder: chunk.holder,
+    ...readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'leasedBefore', 'most']),
+    ...readWholes(chunk, ['share', 'elsewhere']),
+    ...(chunk.untilMs !== undefined && { untilMs: readWhole('chunks.until_ms', chunk.untilMs) }),
+    ...(chunk.refusal !== '' && { refusal: readRefusal(chunk.refusal) }),
+  }));
+  return { session, chunks: answers };
+}
+
+/** A hub of a later version may have more reasons. */
+function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
+  return text === 'period' || text === 'overflow' ? text : 'unknown';
+}
+
+function readName(message: unknown): BucketName {
+  const name = parseBucketName(message);
+  if (name !== undefined && JSON.stringify(name).length <= MAX_NAME) return name;
+  throw new Problem('INVALID', 'chunks.name names no bucket, or is too long');
+}
+
+function readWholes<Field extends string>(
+  chunk: NoInfer<Record<Field, number>>,
+  fields: readonly Field[],
+): Record<Field, number> {
+  const entries = fields.map((field) => [field, readWhole(`chunks.${field}`, chunk[field])]);
+  return Object.fromEntries(entries) as Record<Field, number>; // One entry for each field.
+}
