@@ -17,7 +17,7 @@ import {
   type Unit,
   VECTOR_UNITS,
 } from '../../core/call/unit.ts';
-import type { LimitRule, ToolRule } from '../../core/policy/plan.ts';
+import type { LimitRule, RuleOverride, ToolRule } from '../../core/policy/plan.ts';
 
 /** An enforced rule that denies at once. Its id follows its names, unit, `per` and window, as in a plan. */
 export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>): LimitRule {
@@ -103,4 +103,20 @@ export function costOf(charged: Partial<Record<Unit, number>>, known = charged):
   for (const block of [LEARNED, STRICT, TYPICAL]) cost.set(amounts(charged), block);
   for (const block of [KNOWN_LEARNED, KNOWN_STRICT]) cost.set(amounts(known), block);
   return cost;
+}
+
+/** The rule with overrides: for each a key, its amount, and when it expires. The burst changes in proportion. */
+export function withOverrides(
+  rule: LimitRule,
+  ...overrides: readonly (readonly [key: RuleOverride['key'], quota: number, untilMs?: number])[]
+): LimitRule {
+  const { capacity, windowMs } = rule.shape;
+  return {
+    ...rule,
+    overrides: overrides.map(([key, quota, untilMs = Number.POSITIVE_INFINITY]) => {
+      const burst = rule.quota === 0 ? quota : Math.ceil((capacity * quota) / rule.quota);
+      const shape = { ...rule.shape, capacity: burst, limit: windowMs === 0 ? 0 : quota };
+      return { key, untilMs, rule: { ...rule, shape, quota } };
+    }),
+  };
 }

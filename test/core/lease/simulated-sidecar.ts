@@ -90,6 +90,8 @@ export class SimulatedSidecar {
   }
 
   apply(rules: readonly LimitRule[], revision: number): void {
+    if (rules.some(({ overrides }) => overrides !== undefined))
+      this.#decider.setWallClock(this.#nowMs, this.#start.agenda.nowMs);
     this.#decider.apply(
       { revision, rules: rules.map((rule) => ({ ...rule, shared: true })), tools: [] },
       this.#nowMs,
@@ -120,8 +122,12 @@ export class SimulatedSidecar {
     this.#next({ waiting, decided, hasAsked: false }, this.#decider.decide(request, this.#nowMs));
   }
 
+  /** Ends overrides first, as `DeciderClock` does. The wall clock is right. */
   get #nowMs(): number {
-    return Math.floor(1_000 + this.#start.agenda.nowMs * this.#start.clockRate);
+    const wallMs = this.#start.agenda.nowMs;
+    const nowMs = Math.floor(1_000 + wallMs * this.#start.clockRate);
+    if (wallMs >= this.#decider.wallClock.nextExpiryWallMs) this.#decider.setWallClock(nowMs, wallMs);
+    return nowMs;
   }
 
   #next(call: OpenCall, decision: Decision): void {

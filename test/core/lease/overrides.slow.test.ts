@@ -1,0 +1,241 @@
+// Overrides of shared limits. The meters know what the policies said at each time, and nothing of the protocol.
+
+import { describe, expect, it } from 'vitest';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createChoices } from '../../../scripts/corpus/random.ts';
+import { createRule, withOverrides } from '../sample-rules.ts';
+import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
+import { createBudget, createRate, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { allowedOf, unitsOf } from './meter.ts';
+import { type DecidedCall, SharedWorld, type Wish } from './shared-world.ts';
+
+const per = ['label:team'] as const;
+const RESEARCH = { 'label:team': 'research' };
+const UNTIL_MS = MINUTE_MS;
+
+/** The meters tell keys apart by `user`. */
+const of = (team: string, more: Wish = {}): Wish => ({
+  user: team,
+  by: { keys: { 'label:team': team } },
+  ...more,
+});
+
+function allowedBy(calls: readonly DecidedCall[], team: string): number {
+  return unitsOf(allowedOf(calls.filter(({ user }) => user === team)));
+}
+
+function amountsInDenials(calls: readonly DecidedCall[], team: string): number[] {
+  const denials = calls.filter(({ user }) => user === team).flatMap(({ denial }) => denial?.violations ?? []);
+  return [...new Set(denials.map(({ quota }) => quota))];
+}
+
+/** Both teams call through all sidecars, 50 times a second each. */
+function press(world: SharedWorld, ms: number, more: Wish = {}): DecidedCall[] {
+  const endMs = world.nowMs + ms;
+  for (const at of world.sidecars.keys())
+    for (const team of ['research', 'sales'])
+      world.keepCalling(at, 50 / world.sidecars.length, () =>
+        world.nowMs < endMs ? of(team, more) : undefined,
+      );
+  return world.run(ms);
+}
+
+const FAULTS: Record<
+  string,
+  readonly [strike: (world: SharedWorld) => void, mend: (world: SharedWorld) => void]
+> = {
+  'nothing fails': [() => undefined, () => undefined],
+  'a sidecar is cut off': [(world) => world.cutOff(0), (world) => world.heal(0)],
+  'the owner restarts': [(world) => world.stopOwner(), (world) => world.startOwner()],
+};
+
+describe('a shared budget', () => {
+  const budget = createBudget(2_000, { per });
+
+  /** Research has spent 1,900 of 8,000, and the sidecars hold far more than the 100 that are left of 2,000. */
+  function spend(untilMs: number): SharedWorld {
+    const world = new SharedWorld({
+      seed: 1,
+      rule: withOverrides(budget, [RESEARCH, 8_000, untilMs]),
+      sidecars: 2,
+    });
+    for (let at = 0; at < 190; at++) {
+      world.call(at % 2, of('research', { units: 10 }));
+      world.run(200);
+    }
+    world.run(UNTIL_MS - 5_000 - world.nowMs);
+    expect(allowedBy(world.calls, 'research')).toBe(1_900);
+    expect(world.sidecars[0]?.kept?.shares[0]?.level).toBeGreaterThan(200);
+    return world;
+  }
+
+  it('gives each key exactly its own amount, mostly from shares, and denials show it', () => {
+    const world = new SharedWorld({ seed: 1, rule: withOverrides(budget, [RESEARCH, 8_000]), sidecars: 3 });
+    const calls = press(world, 40_000, { units: 5 });
+    expect([allowedBy(calls, 'research'), allowedBy(calls, 'sales')]).toEqual([8_000, 2_000]);
+    expect([amountsInDenials(calls, 'research'), amountsInDenials(calls, 'sales')]).toEqual([
+      [8_000],
+      [2_000],
+    ]);
+    const local = allowedOf(calls).filter(({ hasAsked }) => !hasAsked);
+    expect(allowedBy(local, 'research')).toBeGreaterThan(4_000);
+  });
+
+  describe.each(Object.entries(FAULTS))('if %s', (_, [strike, mend]) => {
+    it.each(['expires', 'is removed'])('allows exactly the rest once an override %s', (end) => {
+      const world = spend(end === 'expires' ? UNTIL_MS : HOUR_MS);
+      strike(world);
+      world.run(5_000);
+      if (end === 'is removed') world.edit(budget, [0, 1]);
+      const calls = press(world, 20_000, { units: 5 });
+      mend(world);
+      calls.push(...press(world, 30_000, { units: 5 }));
+      expect(allowedBy(world.calls, 'research')).toBe(2_000);
+      expect(amountsInDenials(calls, 'research')).toEqual([2_000]);
+    });
+
+    it('allows exactly the difference once an override begins', () => {
+      const world = new SharedWorld({ seed: 1, rule: budget, sidecars: 2 });
+      press(world, 15_000, { units: 5 });
+      strike(world);
+      world.edit(withOverrides(budget, [RESEARCH, 4_000]), [0, 1]);
+      press(world, 5_000, { units: 5 });
+      mend(world);
+      press(world, 30_000, { units: 5 });
+      expect([allowedBy(world.calls, 'research'), allowedBy(world.calls, 'sales')]).toEqual([4_000, 2_000]);
+    });
+  });
+
+  it.each([
+    ['before', 0, 1_910],
+    ['after', 6_000, 1_900],
+  ])('a sidecar that restarts without an owner %s `until` has its share only while the override lasts', (_, ms, spent) => {
+    const world = spend(UNTIL_MS);
+    world.stopOwner();
+    world.run(ms);
+    world.restart(0);
+    world.call(0, of('research', { units: 10 }));
+    world.run(4_000);
+    expect(allowedBy(world.calls, 'research')).toBe(spent);
+    world.run(5_000);
+    expect(allowedBy(press(world, 10_000, { units: 5 }), 'research')).toBe(0);
+  });
+});
+
+describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [strike, mend]) => {
+  it('a rate keeps to the amount of each key, and all of it can be used', () => {
+    const rule = withOverrides(createRate(10, 1_000, { per, failureMode: 'Closed' }), [
+      RESEARCH,
+      30,
+      UNTIL_MS,
+    ]);
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+    world.run(20_000);
+    const before = press(world, 20_000);
+    expect(allowedBy(before, 'research')).toBeGreaterThan(0.95 * 600);
+    expect(allowedBy(before, 'sales')).toBeLessThanOrEqual(210);
+    expect(amountsInDenials(before, 'research')).toEqual([30]);
+    strike(world);
+    expect(allowedBy(press(world, 20_000), 'research')).toBeGreaterThan(0.8 * 600);
+    const after = press(world, 20_000).filter(({ cameMs }) => cameMs >= UNTIL_MS);
+    expect(allowedBy(after, 'research')).toBeLessThanOrEqual(210);
+    expect(allowedBy(after, 'research')).toBeGreaterThan(0.8 * 200);
+    expect(amountsInDenials(after, 'research')).toEqual([10]);
+    mend(world);
+  });
+
+  it.each([1, 4])('a `max` of %i holds again, and the higher one could be used before', (max) => {
+    const slots = createRule({ unit: 'Concurrency', per, shape: { capacity: max, limit: 0, windowMs: 0 } });
+    const world = new SharedWorld({
+      seed: 1,
+      rule: withOverrides(slots, [RESEARCH, 40, UNTIL_MS]),
+      sidecars: 2,
+    });
+    const fill = (): DecidedCall[] => {
+      for (let at = 0; at < 60; at++) world.call(at % 2, of('research', { lastsMs: 15_000 }));
+      return world.run(20_000);
+    };
+    const before = fill();
+    expect([allowedOf(world.calls).length, amountsInDenials(before, 'research')]).toEqual([40, [40]]);
+    world.run(20_000);
+    strike(world);
+    world.run(10_000);
+    world.call(0, of('research'));
+    expect(world.calls.at(-1)).toMatchObject({ reason: '', hasAsked: false, cameMs: world.nowMs });
+    world.run(10_000);
+    const { length } = world.calls;
+    fill();
+    expect(allowedOf(world.calls.slice(length)).length).toBeLessThanOrEqual(max);
+    mend(world);
+    world.run(20_000);
+    const healed = world.calls.length;
+    const after = fill();
+    expect([allowedOf(world.calls.slice(healed)).length, amountsInDenials(after, 'research')]).toEqual([
+      max,
+      [max],
+    ]);
+  });
+});
+
+/** From `atMs` on, the user has this multiple of the written amount. */
+type Change = { readonly atMs: number; readonly user: string; readonly factor: number };
+
+/** Units beyond the limit at the worst moment. A lower amount leaves a rate at most its burst. */
+function excessOf({ shape }: LimitRule, changes: readonly Change[], calls: readonly DecidedCall[]): number {
+  let excess = 0;
+  for (const [user, own] of Map.groupBy(allowedOf(calls), (call) => call.user)) {
+    const ofUser = changes.filter((change) => change.user === user);
+    // A call that waited for a grant during a change may have been granted before it.
+    const crosses = (call: DecidedCall): boolean =>
+      ofUser.some(({ atMs }) => call.cameMs <= atMs && atMs <= call.atMs);
+    let [level, factor, lastMs] = [shape.capacity, 1, 0];
+    for (const event of [...own, ...ofUser].sort((a, b) => a.atMs - b.atMs)) {
+      level = Math.min(
+        factor * shape.capacity,
+        level + (factor * shape.limit * (event.atMs - lastMs)) / shape.windowMs,
+      );
+      lastMs = event.atMs;
+      if ('factor' in event) {
+        if (event.factor > factor || shape.calendar !== undefined)
+          level += (event.factor - factor) * shape.capacity;
+        factor = event.factor;
+      } else if (!crosses(event)) {
+        level -= event.used;
+        excess = Math.max(excess, -level - 1e-6);
+      }
+    }
+  }
+  return excess;
+}
+
+const SEEDS = Array.from({ length: Number(process.env.AMOUNT_SEEDS ?? 4) }, (_, at) => at + 1);
+
+describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {
+  it.each(SEEDS)('is never exceeded while overrides change and everything fails: seed %i', (seed) => {
+    const { between, pick } = createChoices(1_000 + seed);
+    let changes: Change[] = [];
+    const { world, story } = runFaultyWorld(limit, seed, (each) => {
+      if (between(0, 1) === 0) return;
+      const { nowMs } = each;
+      const drawn = ['ann', 'ben'].map((user) => ({
+        user,
+        factor: pick([0, 0.5, 4, 4]),
+        untilMs: nowMs + between(1, 30_000),
+      }));
+      const overrides = drawn.map(
+        ({ user, factor, untilMs }) => [{ user }, factor * limit.quota, untilMs] as const,
+      );
+      each.edit(withOverrides({ ...limit, per: ['user'], failureMode: 'Closed' }, ...overrides), [
+        ...each.sidecars.keys(),
+      ]);
+      changes = [
+        ...changes.filter(({ atMs }) => atMs <= nowMs),
+        ...drawn.flatMap(({ user, factor, untilMs }) => [
+          { user, factor, atMs: nowMs },
+          { user, factor: 1, atMs: untilMs },
+        ]),
+      ];
+    });
+    expect(excessOf(limit, changes, world.calls), [...story, JSON.stringify(changes)].join('\n')).toBe(0);
+  });
+});
