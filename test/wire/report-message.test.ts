@@ -90,7 +90,7 @@ describe('a report', () => {
     const spend = { learned: 0, strict: 0, knownLearned: 0, knownStrict: 0, typical: 0, prompt: 1e15 };
     const cost = Array.from(createModelCost(estimate, spend)).fill(1e15, 0, PROMPT);
     const longest = { ...ask, call: { ...ask.call, ...names }, cost };
-    const of = { rule: 'x'.repeat(640), call: longest.call };
+    const of = { rule: 'x'.repeat(REPORT_BOUNDS.equalText / REPORT_BOUNDS.equalParts), call: longest.call };
     const most = Math.min(REPORT_BOUNDS.asks, Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)));
     const slotShares = Array.from({ length: slots }, (_, at) => ({
       of: at * textLengthOf(longest) < REPORT_BOUNDS.slotText ? of : undefined,

@@ -50,8 +50,8 @@ export type ReserveTopUp = {
 
 /**
  * The most entries of each kind in one report. `text` bounds the characters of all reserve requests, if there are
- * several. The rest goes into the next report at once. Shares and their bucket names (`shareText`, `slotText`)
- * always fit one report.
+ * several. The rest goes into the next report at once. Shares and allowances, and their names (`shareText`,
+ * `slotText`, `equalText`), always fit one report.
  */
 export const REPORT_BOUNDS = {
   decided: 5_000,
@@ -60,6 +60,7 @@ export const REPORT_BOUNDS = {
   topUps: 1_000,
   shares: 100,
   equalParts: 64,
+  equalText: 40_960,
   text: 65_536,
   shareText: 32_768,
   slotShares: 64,
@@ -74,7 +75,8 @@ export const SENT_TOP_UPS_BESIDE_SLOTS = 250;
 /** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
   const { tenant, agent, user, session, tool, model, upstream, pod, keys } = call;
-  const custom = keys === undefined ? [] : Object.entries(keys).flat();
+  // The name counts twice, for the bytes that frame an entry.
+  const custom = keys === undefined ? [] : [...Object.keys(keys), ...Object.entries(keys).flat()];
   return [...rules, ...custom, tenant, agent, user, session, tool, model, upstream, pod].reduce(
     (sum, text) => sum + text.length,
     0,

@@ -271,7 +271,13 @@ export class ShareHolder {
   #setLimits(limits: readonly EqualAllowance[]): void {
     this.#isStale ||= this.#equalAllowances.some((equal) => !limits.includes(equal));
     this.#limits = new Map(limits.map((equal) => [equal.rule.id, equal]));
-    this.#equalAllowances = limits.filter(({ limit }) => !limit.isBudget).slice(0, REPORT_BOUNDS.equalParts);
+    let length = 0;
+    this.#equalAllowances = limits
+      .filter(({ limit }) => !limit.isBudget)
+      .filter(({ rule }, at) => {
+        length += rule.id.length;
+        return at < REPORT_BOUNDS.equalParts && length <= REPORT_BOUNDS.equalText;
+      });
   }
 
   #checkDue(nowMs: number): void {

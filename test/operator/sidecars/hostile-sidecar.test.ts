@@ -151,7 +151,11 @@ describe('a sidecar that breaks the protocol receives the error, and loses its s
 
 describe('a sidecar may not speak for another one', () => {
   const foreign = 'RateLimitPolicy/other/shared/calls/Requests//60000';
-  const call = { ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' }), []), rules: [RULE] };
+  const call = {
+    ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' }), []),
+    keys: {},
+    rules: [RULE],
+  };
   it.each([
     ['a share of another pod', { shares: [{ call: { ...call, pod: 'other' } }] }],
     ['slots of another namespace', { slotShares: [{ call: { ...call, rules: [foreign] } }] }],
