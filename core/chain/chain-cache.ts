@@ -192,7 +192,8 @@ function matchedParts({ keys = {} }: Match): CustomPart[] {
   return Object.keys(keys) as CustomPart[]; // `Object.keys` loses the type of the names.
 }
 
-function matchesKeys(match: Match, { keys }: Call): boolean {
+/** Whether the call has the values that `match.keys` asks for. */
+export function matchesKeys(match: Match, { keys }: Call): boolean {
   return matchedParts(match).every((part) =>
     match.keys?.[part]?.some((glob) => matchesValue(glob, keys?.[part] ?? UNKNOWN)),
   );

@@ -2,6 +2,7 @@
 
 import { type Call, type CustomValues, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
 import { isFixedPart, valueOfPart } from '../../../core/call/custom-parts.ts';
+import { matchesKeys } from '../../../core/chain/chain-cache.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import { ruleFor } from '../../../core/key/overrides.ts';
@@ -79,7 +80,7 @@ export function ownStandings(
 ): OwnStanding[] {
   const requester = { call: toRequesterCall(workload, query), names };
   return source.rules
-    .filter(({ match }) => matchesAgent(match.agents, requester.call))
+    .filter(({ match }) => matchesAgent(match.agents, requester.call) && matchesKeys(match, requester.call))
     .flatMap((rule) => standingsOfRule(source, rule, requester));
 }
 

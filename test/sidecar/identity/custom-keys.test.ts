@@ -138,8 +138,12 @@ describe('a claim', () => {
   });
 
   it("shows its caller the amount of its own key, and no other team's limit", async () => {
+    const legalKey = 'key: {"claim:team": legal}';
     const world = await start([
-      oneEach('claim:team', ', overrides: [{key: {"claim:team": legal}, limit: 7}]'),
+      oneEach(
+        'claim:team',
+        `, overrides: [{${legalKey}, limit: 8, until: "2020-01-01T00:00:00Z"}, {${legalKey}, limit: 7}]`,
+      ),
       '{name: sales, match: {keys: {"claim:team": [sales]}}, unit: Requests, budget: {limit: 9, period: Total}}',
     ]);
     const [sales, legal] = [await signed({ team: 'sales' }), await signed({ team: 'legal' })];
