@@ -7,16 +7,16 @@ import { cleanId } from './identity.ts';
 /** The header `flyball-tag-NAME` has the value of `tag:NAME`. */
 export const TAG_HEADER = 'flyball-tag-';
 
-export type Texts = Readonly<Record<string, string>>;
+export type TextsByName = Readonly<Record<string, string>>;
 
 /** What a caller brings along. */
 export type KeySources = {
   /** Those of a verified token. */
-  readonly claims?: Texts | undefined;
+  readonly claims?: TextsByName | undefined;
   /** By lower-case name. */
   readonly headers?: { get(name: string): string | undefined };
   /** By their names alone, for an API without headers. */
-  readonly tags?: Texts;
+  readonly tags?: TextsByName;
 };
 
 /** Gives every part a value, UNKNOWN if there is none. Consecutive calls with equal values share one object. */
@@ -50,6 +50,6 @@ function readerOf(part: CustomPart, labels: Selectable | undefined): (sources: K
   return () => label;
 }
 
-function textIn(texts: Texts | undefined, name: string): string | undefined {
+function textIn(texts: TextsByName | undefined, name: string): string | undefined {
   return texts !== undefined && Object.hasOwn(texts, name) ? texts[name] : undefined;
 }

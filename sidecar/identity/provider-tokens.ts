@@ -5,13 +5,7 @@ import { collect, download } from '../../runtime/download.ts';
 import type { Log } from '../../runtime/log.ts';
 import { decodeText } from '../../runtime/text-file.ts';
 import { parsePublishedKeys } from './user-keys.ts';
-import {
-  createUserTokens,
-  NO_KEYS,
-  type TokenCheck,
-  type TokenSettings,
-  type UserTokens,
-} from './user-tokens.ts';
+import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens } from './user-tokens.ts';
 
 const REFRESH_MS = 300_000;
 /** Anybody can send a token with an unknown key, so such tokens cause at most one request in this time. */
@@ -19,11 +13,18 @@ const COOLDOWN_MS = 30_000;
 const TIMEOUT_MS = 5_000;
 const MAX_BYTES = 2 ** 20;
 
+/** For every token, until the keys have been fetched once. */
+const NO_KEYS: TokenCheck = {
+  kind: 'refused',
+  detail: 'The user token cannot be verified: the keys of the identity provider could not be fetched yet.',
+  lacksKey: true,
+};
+
 export type ProviderContext = {
   readonly clock: Clock;
   /** Ends the fetching. */
   readonly signal: AbortSignal;
-  readonly log: Pick<Log, 'warn' | 'error'>;
+  readonly log: Pick<Log, 'warn'>;
 };
 
 /** The last good keys stay while the provider fails. Only a token that they cannot verify waits for a request. */

@@ -7,12 +7,11 @@ import { CLEAN_ID } from '../../core/call/call.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { Texts } from './key-reader.ts';
-import { readUserKeys, type UserKeys } from './user-keys.ts';
+import type { TextsByName } from './key-reader.ts';
+import type { UserKeys } from './user-keys.ts';
 
 /** What a token proves. */
-export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; readonly claims: Texts };
+export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; readonly claims: TextsByName };
 
 /**
  * The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token.
@@ -35,7 +34,6 @@ export type TokenSettings = {
   readonly userIssuer: string | undefined;
   readonly userAudience: string | undefined;
 };
-type UserSettings = TokenSettings & { readonly userKeys: string | undefined };
 
 /** The tolerated difference between the issuer's clock and this machine's. */
 const CLOCK_SKEW_MS = 30_000;
@@ -46,31 +44,11 @@ const MAX_TOKEN_LENGTH = 8_192;
 /** The size of the cache of verified tokens. The oldest entry is evicted first. */
 const MAX_REMEMBERED = 1_000;
 
-/** For every token, until the keys at a URL have been fetched once. */
-export const NO_KEYS: TokenCheck = {
-  kind: 'refused',
-  detail: 'The user token cannot be verified: the keys of the identity provider could not be fetched yet.',
-  lacksKey: true,
-};
-
+/** The errors of jose that a change of keys may cause. */
 const OF_OTHER_KEY: readonly unknown[] = [
   'ERR_JWKS_NO_MATCHING_KEY',
   'ERR_JWS_SIGNATURE_VERIFICATION_FAILED',
 ];
-
-/** Reads the keys. Throws a Problem (INVALID) that says what is wrong with them. */
-export async function openUserTokens(settings: UserSettings, clock: Clock): Promise<UserTokens> {
-  const { userKeys, userIssuer, userAudience } = settings;
-  if (userKeys !== undefined) return createUserTokens(settings, await readUserKeys(userKeys), clock);
-  if (userIssuer !== undefined || userAudience !== undefined)
-    throw new Problem('INVALID', '--user-issuer and --user-audience have no effect without --user-keys');
-  const rejected = {
-    kind: 'refused',
-    detail:
-      'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
-  } as const;
-  return { header: settings.userTokenHeader, check: () => rejected };
-}
 
 /** Creates a token verifier with these keys. */
 export function createUserTokens(settings: TokenSettings, keys: UserKeys, clock: Clock): UserTokens {
@@ -172,7 +150,7 @@ function rejected(what: string): TokenCheck {
 }
 
 /** Leaves out a text that would have to be truncated or cleaned, because it could then equal another user's. */
-function textClaimsOf(payload: JWTPayload): Texts {
+function textClaimsOf(payload: JWTPayload): TextsByName {
   const isText = (claim: [string, unknown]): claim is [string, string] =>
     typeof claim[1] === 'string' && CLEAN_ID.test(claim[1]);
   return Object.fromEntries(Object.entries(payload).filter(isText));

@@ -1,26 +1,16 @@
 // Prices, user keys, and whether an agent needs a policy. In a cluster the control plane sends them, because a pod that
 // chose its own could make its calls free or act as any user.
 
-import type { PriceUpdate } from '../../common/prices/price-update.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/prices/price-table.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import type { ProviderContext } from '../identity/provider-tokens.ts';
-import { ownKeysUrl, parseUserKeys, toKeysUrl, type UserKeys } from '../identity/user-keys.ts';
-import {
-  createUserTokens,
-  NO_KEYS,
-  openUserTokens,
-  type TokenSettings,
-  type UserTokens,
-} from '../identity/user-tokens.ts';
-import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
+import { type ProviderContext, ProviderTokens } from '../identity/provider-tokens.ts';
+import { parseUserKeys, toKeysUrl, type UserKeys } from '../identity/user-keys.ts';
+import { createUserTokens, type UserTokens } from '../identity/user-tokens.ts';
 import { parsePrices } from '../protocol/meter/price-file.ts';
-import type { Prices } from '../protocol/meter/prices.ts';
-import type { SentSettings } from './sent-settings.ts';
-import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
+import { SIDECAR_SETTINGS } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
   SIDECAR_SETTINGS;
@@ -98,62 +88,8 @@ function toValueName(problem: string): string {
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
-type SentByControl = {
-  readonly sent: SentSettings;
-  readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
-};
-
-/**
- * Returns the prices and the user token verifier. Each uses this process's own file if there is one, and otherwise the
- * latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
- */
-export async function watchClusterSettings(
-  own: SidecarSettings,
-  parts: PriceParts,
-  control: SentByControl | undefined,
-  context: PriceContext & { requirePolicy(needsPolicy: boolean): void },
-): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
-  const { clock } = context;
-  const { prices, takeSent } = await openPrices(own, parts, context);
-  control?.prices.onChange((update) => takeSent({ update }));
-  let following = new AbortController();
-  context.lifecycle.onStop('user keys', () => following.abort(), 0);
-  const follow = (url: URL, settings: TokenSettings): UserTokens =>
-    followProvider(url, settings, { clock, signal: following.signal, log: parts.log });
-  const ownUrl = ownKeysUrl(own);
-  const ownTokens = ownUrl === undefined ? await openUserTokens(own, clock) : follow(ownUrl, own);
-  let tokens = ownTokens;
-  control?.sent.onChange((text) => {
-    const cluster = parseClusterSettings(text);
-    context.requirePolicy(cluster.withoutPolicy === 'deny');
-    takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
-    if (own.userKeys !== undefined) return;
-    following.abort();
-    following = new AbortController();
-    const { userKeys: keys, userKeysUrl: url } = cluster;
-    if (url !== undefined) tokens = follow(url, cluster);
-    else tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
-  });
-  const userTokens: UserTokens = {
-    get header() {
-      return tokens.header;
-    },
-    check: (token) => tokens.check(token),
-  };
-  return { prices, userTokens };
-}
-
-/** Its code is loaded only now, so the first tokens wait for that. */
-function followProvider(url: URL, settings: TokenSettings, context: ProviderContext): UserTokens {
-  let tokens: UserTokens | undefined;
-  const loading = import('../identity/provider-tokens.ts').then(
-    ({ ProviderTokens }) => {
-      tokens = new ProviderTokens(url, settings, context);
-    },
-    (error: unknown) => context.log.error('user keys cannot be fetched: restart this process', { error }),
-  );
-  return {
-    header: settings.userTokenHeader,
-    check: (token) => tokens?.check(token) ?? loading.then(() => tokens?.check(token) ?? NO_KEYS),
-  };
+/** Undefined if the control plane sends no keys. */
+export function toClusterTokens(cluster: ClusterSettings, context: ProviderContext): UserTokens | undefined {
+  if (cluster.userKeysUrl !== undefined) return new ProviderTokens(cluster.userKeysUrl, cluster, context);
+  return cluster.userKeys && createUserTokens(cluster, cluster.userKeys, context.clock);
 }

@@ -29,7 +29,7 @@ import type { OwnPageOptions } from '../observe/views/own-page.ts';
 import { createOwnViews } from '../observe/views/own-views.ts';
 import { createModelMeter } from '../protocol/meter/model-meter.ts';
 import { ToolMeter } from '../protocol/meter/tool-meter.ts';
-import { watchClusterSettings } from '../settings/cluster-settings.ts';
+import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import { RecordStore } from '../steps/model-tools/record-store.ts';
@@ -93,7 +93,7 @@ async function start(
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
   const governorParts = await openGovernor(settings, parts, { ...context, saved });
   const { governor, control } = governorParts;
-  const { prices, userTokens } = await watchClusterSettings(settings, parts, control, {
+  const { prices, userTokens } = await openSettings(settings, parts, control, {
     clock,
     lifecycle,
     requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),

@@ -13,7 +13,7 @@ import { createMetrics } from '../../sidecar/call/metrics.ts';
 import { HttpProxy } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { ToolProtocol } from '../../sidecar/front-ends/http/tool-protocol.ts';
 import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
-import { openUserTokens } from '../../sidecar/identity/user-tokens.ts';
+import { openUserTokens } from '../../sidecar/identity/open-user-tokens.ts';
 import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -51,7 +51,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
     prices,
     tools: new ToolMeter(),
     observer: { decided: () => undefined, abandoned: () => undefined, settled: () => undefined },
-    userTokens: await openUserTokens(defaultSettings(), clock),
+    userTokens: await openUserTokens(defaultSettings(), { clock, log: SILENT, signal: AbortSignal.abort() }),
     workload: WORKLOAD,
     log: SILENT,
     maxBodyBytes: 2 ** 20,

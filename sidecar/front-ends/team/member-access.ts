@@ -6,7 +6,7 @@ import { CLEAN_ID } from '../../../core/call/call.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { createClock } from '../../../runtime/clock.ts';
-import type { Texts } from '../../identity/key-reader.ts';
+import type { TextsByName } from '../../identity/key-reader.ts';
 import { ProviderTokens } from '../../identity/provider-tokens.ts';
 import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
@@ -16,7 +16,11 @@ import type { ServerSettings } from './settings.ts';
 import { type Watching, watchFiles } from './watched-files.ts';
 
 /** `id` is the token's `jti`, or the certificate's serial number. A certificate has no claims. */
-export type Member = { readonly user: string; readonly id: string | undefined; readonly claims?: Texts };
+export type Member = {
+  readonly user: string;
+  readonly id: string | undefined;
+  readonly claims?: TextsByName;
+};
 
 export type MemberAccess = {
   /** The member who makes the request, or a sentence on why there is none. Never rejects. */
@@ -37,9 +41,8 @@ export async function openMemberAccess(
   const { userKeys = '' } = settings;
   const url = ownKeysUrl(settings);
   // The sidecar fetches them too, and logs the problems.
-  const ignore = (): void => undefined;
   const fetched = url && {
-    current: new ProviderTokens(url, settings, { ...watching, clock, log: { warn: ignore, error: ignore } }),
+    current: new ProviderTokens(url, settings, { ...watching, clock, log: { warn: () => undefined } }),
   };
   const tokens =
     fetched ??

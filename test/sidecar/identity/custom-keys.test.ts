@@ -2,6 +2,7 @@
 
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import { ClusterWatch } from '../../../operator/kube/pods/cluster-watch.ts';
 import type { SidecarAccess } from '../../../operator/sidecars/sidecar-access.ts';
 import {
@@ -170,7 +171,8 @@ describe('a label', () => {
   it("is the namespace's, else the pod's, and follows both while the pod runs", async () => {
     const api = new FakeApi();
     const NAMESPACE = '/api/v1/namespaces/default';
-    const label = (path: string, labels: object): void => void api.put(path, { metadata: { labels } });
+    const label = (path: string, labels: object): void =>
+      void api.put(path, { metadata: { labels: { [NAMESPACE_NAME_LABEL]: 'default', ...labels } } });
     label(NAMESPACE, {});
     label(`${NAMESPACE}/pods/a`, { team: 'of-pod' });
     const watch = new ClusterWatch(api, SILENT);

@@ -1,9 +1,11 @@
 import { createHmac, generateKeyPairSync, randomUUID } from 'node:crypto';
 import { afterAll, describe, expect, it } from 'vitest';
-import { openUserTokens, type TokenCheck, type UserTokens } from '../../../sidecar/identity/user-tokens.ts';
+import { openUserTokens } from '../../../sidecar/identity/open-user-tokens.ts';
+import type { TokenCheck, UserTokens } from '../../../sidecar/identity/user-tokens.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createFolder } from '../../folder.ts';
 import { createFakeClock, type FakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';
 import { createIssuer } from './token-issuer.ts';
 
@@ -31,7 +33,7 @@ async function open(
 ): Promise<UserTokens & { clock: FakeClock }> {
   const clock = createFakeClock();
   clock.setWall(START_MS);
-  const tokens = await openUserTokens(settings, clock);
+  const tokens = await openUserTokens(settings, { clock, log: SILENT, signal: AbortSignal.abort() });
   return { header: tokens.header, check: (token) => tokens.check(token), clock };
 }
 

@@ -1,0 +1,49 @@
+// Opens the prices and the user keys of a sidecar. Each is the process's own if it has one, and otherwise the latest from
+// the control plane.
+
+import type { PriceUpdate } from '../../common/prices/price-update.ts';
+import { openUserTokens } from '../identity/open-user-tokens.ts';
+import type { UserTokens } from '../identity/user-tokens.ts';
+import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
+import type { Prices } from '../protocol/meter/prices.ts';
+import type { SentSettings } from './sent-settings.ts';
+import type { SidecarSettings } from './settings.ts';
+
+type SentByControl = {
+  readonly sent: SentSettings;
+  readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
+};
+
+/** Throws a Problem (INVALID) if an own setting is invalid. */
+export async function openSettings(
+  own: SidecarSettings,
+  parts: PriceParts,
+  control: SentByControl | undefined,
+  context: PriceContext & { requirePolicy(needsPolicy: boolean): void },
+): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
+  const { prices, takeSent } = await openPrices(own, parts, context);
+  let fetching = new AbortController();
+  context.lifecycle.onStop('user keys', () => fetching.abort(), 0);
+  const tokenContext = () => ({ clock: context.clock, log: parts.log, signal: fetching.signal });
+  const ownTokens = await openUserTokens(own, tokenContext());
+  if (control === undefined) return { prices, userTokens: ownTokens };
+  const { parseClusterSettings, toClusterTokens } = await import('./cluster-settings.ts');
+  let tokens = ownTokens;
+  control.prices.onChange((update) => takeSent({ update }));
+  control.sent.onChange((text) => {
+    const cluster = parseClusterSettings(text);
+    context.requirePolicy(cluster.withoutPolicy === 'deny');
+    takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
+    if (own.userKeys !== undefined) return;
+    fetching.abort();
+    fetching = new AbortController();
+    tokens = toClusterTokens(cluster, tokenContext()) ?? ownTokens;
+  });
+  const userTokens: UserTokens = {
+    get header() {
+      return tokens.header;
+    },
+    check: (token) => tokens.check(token),
+  };
+  return { prices, userTokens };
+}
