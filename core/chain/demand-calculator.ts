@@ -98,7 +98,10 @@ export class DemandCalculator {
   /** What the call is charged at this position: its cost, clamped to the bucket's capacity. */
   clampedAmount(chain: Chain, cost: CallCost, at: number): number {
     const slot = chain.slots[at] as number;
-    return Math.min(cost[chain.chargeAt[at] as number] as number, this.#buckets.capacityOf(slot));
+    // The hub may lease more than the cluster's own policy gives.
+    const drawn = this.#buckets.isDrawn(slot) ? this.#buckets.levelOf(slot) : 0;
+    const most = Math.max(this.#buckets.capacityOf(slot), drawn);
+    return Math.min(cost[chain.chargeAt[at] as number] as number, most);
   }
 
   /** The first position from `from` on whose pace does not allow the call yet; the chain's length if there is none. */

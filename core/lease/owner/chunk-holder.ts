@@ -1,7 +1,7 @@
 // A cluster's side of budgets over all clusters: one shard's owner draws chunks from the hub, and returns what it does
 // not need. Calls and sidecars' shares use only the chunk (chunk-rows.ts). Invariants:
 // - Only saved totals are reported. So a unit that the hub has taken back is never spent here, even after a crash.
-// - One draw is open at a time, and only its reply counts. A late one could hold units that a restored hub has forgotten.
+// - One draw is open at a time, and only its reply counts. A late one could lease what a restored hub has forgotten.
 // - `isComplete` follows a report of every saved chunk in that session. A restored hub waits for it.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
@@ -22,7 +22,7 @@ const CHECK_MS = 1_000;
 const QUIET_MS = 30_000;
 
 /** What the holder needs from its owner. */
-export type HolderContext = Pick<ChunkContext, 'recall'> & {
+type HolderContext = Pick<ChunkContext, 'recall'> & {
   readonly decider: Decider;
   readonly takeover: Takeover;
   /** The requests that wait for the hub. */
@@ -74,13 +74,12 @@ export class ChunkHolder {
     const ids = new Set(rules.map(({ id }) => id));
     for (const record of this.#records) if (ids.has(record.ruleId)) this.#forget(record);
     this.#records = this.#records.filter(({ ruleId }) => !ids.has(ruleId));
-    this.#nextCheckMs = this.#hasHub ? nowMs : Number.POSITIVE_INFINITY;
-    this.wake(false, nowMs);
+    this.wake(true, nowMs);
   }
 
-  /** Opens chunks, and finds those that are due. In a new period, sidecars' shares must be charged to it first. */
-  wake(isNewPeriod: boolean, nowMs: number): void {
-    if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !isNewPeriod)) return;
+  /** Opens chunks, and finds those that are due. `hasChanged`: the rules or a period have. */
+  wake(hasChanged: boolean, nowMs: number): void {
+    if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
     this.#nextCheckMs = nowMs + CHECK_MS;
     for (const slot of buckets.chunkSlots) this.#chunkAt(slot, nowMs);
@@ -114,8 +113,8 @@ export class ChunkHolder {
   takeDraw(nowMs: number): Draw | undefined {
     if (nowMs < this.nextDrawMs) return undefined;
     const reports = this.#toReports(nowMs);
-    const isComplete =
-      this.#unlisted?.size === [...reports.keys()].filter((it) => this.#unlisted?.has(it)).length;
+    const listed = [...reports.keys()].filter((each) => this.#unlisted?.has(each));
+    const isComplete = listed.length === this.#unlisted?.size;
     if (reports.size === 0 && !isComplete && nowMs < this.#drawnMs + this.#idleMs) return undefined;
     this.#open = { isComplete, reports };
     this.#drawnMs = nowMs;
@@ -214,14 +213,15 @@ export class ChunkHolder {
     return chunk;
   }
 
-  /** The chunks that calls wait for come first. */
+  /** The chunks that calls wait for come first. They leave room for the listing, which the hub may wait for in turn. */
   #toReports(nowMs: number): ReadonlyMap<Listed, ChunkReport> {
     const waiting = new Map<Listed, number>();
     for (const requested of this.#owner.waiting())
       for (const { chunk, units } of this.#costsOf(requested, nowMs))
         if (chunk !== undefined) waiting.set(chunk, (waiting.get(chunk) ?? 0) + units);
     const reports = new Map<Listed, ChunkReport>();
-    for (const queue of [waiting.keys(), this.#unlisted ?? [], this.#due])
+    const first = [...waiting.keys()].slice(0, this.#unlisted === undefined ? MOST_CHUNKS : MOST_CHUNKS / 2);
+    for (const queue of [first, this.#unlisted ?? [], this.#due])
       for (const listed of queue) {
         if (reports.size === MOST_CHUNKS) return reports;
         const report = this.#reportOf(listed, waiting.get(listed) ?? 0, nowMs);

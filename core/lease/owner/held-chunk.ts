@@ -78,7 +78,9 @@ export class HeldChunk {
 
   /** Notes the cost of a call. True if the chunk should be topped up now. */
   called(units: number, nowMs: number): boolean {
-    this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
+    // A call that wants the whole budget is hardly typical.
+    if (units < this.#context.tables.buckets.capacityOf(this.slot))
+      this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     this.#usedAtMs = nowMs;
     this.#knownLevel = undefined;
     return 2 * (this.#level - units) < (this.#answer?.share ?? 0);

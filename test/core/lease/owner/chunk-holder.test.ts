@@ -9,7 +9,7 @@ import {
 } from '../../../../core/lease/protocol/chunk-messages.ts';
 import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
-import { createCall, createRule } from '../../sample-rules.ts';
+import { costOf, createCall, createRule } from '../../sample-rules.ts';
 import { OneSidecar } from '../one-sidecar.ts';
 
 const HOUR_MS = 3_600_000;
@@ -124,6 +124,25 @@ describe('a call under a budget over all clusters', () => {
     expect([...cluster.world.owner.standingsByKey(own, HOUR_MS)]).toMatchObject([
       { standing: { remaining: limit } },
     ]);
+  });
+
+  it("is charged all that it may use, also beyond the cluster's own limit", () => {
+    const own = budgetOf(20);
+    const cluster = new Cluster([own]);
+    cluster.fields = { leasedTotal: 26, share: 26, elsewhere: 0 };
+    cluster.call(1, own);
+    const cost = Array.from(costOf({ Requests: 30 }, { Requests: 1 }));
+    const request = { rules: [own.id], call: createCall(), metering: 'complete', maxHoldMs: 0 } as const;
+    cluster.world.client.reserve({ ...request, callerHash: 1, cost }, cluster.world.nowMs);
+    expect(cluster.world.pass(200)).toMatchObject([{ kind: 'granted', limits: [{ remaining: 0 }] }]);
+  });
+
+  it('makes the chunk no larger if it can never fit', () => {
+    const cluster = new Cluster();
+    cluster.call(10);
+    expect(cluster.call(5_000)).toMatchObject({ kind: 'refused' });
+    cluster.world.pass(2_000);
+    expect(cluster.reports.at(-1)?.wanted).toBe(45);
   });
 
   it('is told what all clusters have left', () => {
