@@ -116,6 +116,7 @@ function stopsOf(rules: Rules, call: Call, atMs: number): Stop[] {
   return [...rules.stops, ...enforced(rules).flatMap(({ stops = [] }) => stops)].filter(
     (stop) =>
       (['agent', 'user', 'session'] as const).every((part) => (stop[part] ?? call[part]) === call[part]) &&
+      (stop.key === undefined || hasValue(call, stop.key.replace(/=.*/, ''), stop.key.split('=').slice(1))) &&
       (stop.until === undefined || START_MS + atMs < Date.parse(stop.until)),
   );
 }

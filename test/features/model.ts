@@ -5,6 +5,8 @@ export type Stop = {
   user?: string;
   session?: string;
   tool?: string;
+  /** `PART=GLOB`, only in a stop by command. */
+  key?: string;
   allCalls?: true;
   until?: string;
 };

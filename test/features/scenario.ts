@@ -322,6 +322,16 @@ function addKeysToLimit(dice: Dice, limit: Limit, hasControl: boolean): void {
   budget.scope = hasControl ? 'Cluster' : dice.one('Cluster', 'AllClusters');
 }
 
+/** A running call has only the parts that were named when it began, so stops get one that is named throughout. */
+function addKeysToStops(dice: Dice, { policies: { main }, steps }: Scenario): void {
+  const parts = main?.limits?.flatMap(({ per = [] }) => per).filter((part) => part.includes(':')) ?? [];
+  if (parts.length === 0 || main?.selector || /"(limits|selector)"/.test(JSON.stringify(steps))) return;
+  for (const { stop } of steps.filter((step) => step.do === 'stop')) {
+    const part = dice.one(...parts);
+    stop.key = `${part}=${dice.usual(...(VALUES[part] ?? []))}`;
+  }
+}
+
 /** Gives the limits of a scenario custom keys, overrides and a scope, and its calls tags and tokens. */
 function addKeys(dice: Dice, { policies, steps, hasControl }: Scenario): void {
   const edits = steps.map((step) => (step.do === 'edit' ? step.set : undefined));
@@ -343,6 +353,7 @@ export function drawScenario(seed: number): Scenario {
   const dice = new Dice(seed);
   const scenario = drawWithoutKeys(dice);
   if (dice.chance(0.4)) addKeys(dice, scenario);
+  addKeysToStops(dice, scenario);
   return scenario;
 }
 

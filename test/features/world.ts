@@ -292,7 +292,8 @@ class World {
 
   async #stop(act: 'stop' | 'resume', stop: Stop | undefined): Promise<void> {
     if (stop === undefined) return;
-    const targetOf = ({ agent, user, session, tool }: Stop) => JSON.stringify({ agent, user, session, tool });
+    const targetOf = ({ agent, user, session, tool, key }: Stop) =>
+      JSON.stringify({ agent, user, session, tool, key });
     const others = this.#rules.stops.filter((other) => targetOf(other) !== targetOf(stop));
     const [at, target] = [new Date().toISOString(), JSON.parse(targetOf(stop))];
     const line = JSON.stringify({

@@ -338,6 +338,21 @@ describe('an operator', () => {
     expect(sidecar.heard.map((message) => message.case)).not.toContain('labels');
   });
 
+  it('sends a stand-in for a policy with custom keys, and names a sidecar that cannot read the policy', async () => {
+    const teams = await create('ClusterRateLimitPolicy', 'teams', {
+      limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }],
+    });
+    const sidecar = await connect(await runForTest('aged'), 'aged');
+    const { revision } = await sidecar.hear('policies', ({ documents }) =>
+      documents.some((text) => text.includes('upgrade-the-sidecar')),
+    );
+    sidecar.say({ case: 'policiesApplied', value: { revision, problem: 'it cannot read one' } });
+    expect(await teams('SidecarsOutdated')).toMatchObject({
+      status: 'False',
+      message: expect.stringContaining('too old for custom keys and overrides: agents/aged.'),
+    });
+  });
+
   it('takes a pod that was deleted by force for dead only once its node is Ready or gone', async () => {
     const startOn = async (name: string, ready: string): Promise<ControlClient> => {
       const node = { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } };

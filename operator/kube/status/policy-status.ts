@@ -180,14 +180,15 @@ function toOutdatedVerdict(
   late: readonly RunningPod[],
   view: ClusterView,
 ): Verdict | undefined {
+  const isNew = policy.customParts !== undefined || policy.limits.some(({ overrides }) => overrides);
   const cause = [
     {
       pods: findMisselected(policy, view),
       what: 'labels have changed, and these sidecars are too old to follow',
     },
     {
-      pods: late.filter(({ isOutdated }) => isOutdated),
-      what: 'these sidecars are too old to read every policy',
+      pods: late.filter(({ isOutdated }) => isNew && isOutdated),
+      what: 'these sidecars are too old for custom keys and overrides',
     },
   ].find(({ pods }) => pods.length > 0);
   if (cause === undefined) return undefined;

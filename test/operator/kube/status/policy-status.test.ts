@@ -86,11 +86,11 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
   ],
   [
     'one sidecar cannot read it, and an upgraded one once could not',
-    allow(1),
+    allow(1, { limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }] }),
     viewOf(pod('a', { isOutdated: true }), pod('b', { enforced: 0, isOutdated: true })),
     {
       conditions: ['True Valid', 'True Published', 'False SidecarsOutdated', 'False SidecarsOutdated'],
-      message: /too old to read every policy: agents\/b\. Run kubectl flyball upgrade/,
+      message: /too old for custom keys and overrides: agents\/b\. Run kubectl flyball upgrade/,
     },
   ],
   [
