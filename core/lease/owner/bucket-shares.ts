@@ -48,6 +48,8 @@ export class BucketShares implements BucketStatus {
   /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
   readonly allowances = new AllowanceTable();
   readonly #leases = new OldLeases();
+  /** By how much the burst has fallen since each sidecar's last report. It has frozen as much of its share. */
+  readonly #fallen = new Map<string, number>();
   #headroom: Headroom;
   /** Units that all sidecars together may still spend. */
   #leased = 0;
@@ -113,11 +115,17 @@ export class BucketShares implements BucketStatus {
     return { part, demandMilliPerS: Math.round((1e6 * account.use.units(limit, nowMs)) / memoryMsOf(limit)) };
   }
 
-  /** Call this after the limit's numbers have changed. */
-  reshape(nowMs: number): void {
+  /** Follows an edit of the rule. Returns whether the bucket's numbers have changed. */
+  reshape(nowMs: number): boolean {
+    const { burst, perMs } = this.#limit;
+    this.free.follow();
+    if (burst === this.#limit.burst && perMs === this.#limit.perMs) return false;
+    for (const id of this.#accounts.keys())
+      this.#fallen.set(id, Math.max(0, (this.#fallen.get(id) ?? 0) + burst - this.#limit.burst));
     this.#headroom = this.#createHeadroom(nowMs);
     this.granter.endRounds();
     this.#update(0, nowMs);
+    return true;
   }
 
   /** Applies a sidecar's report. Returns the units that its calls have used since the last one. */
@@ -295,7 +303,7 @@ export class BucketShares implements BucketStatus {
       Math.floor(allowance * mostLeasedUnits(this.#limit, atMs - sinceMs));
     this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
-      leased: this.#leased - this.#countedTwice(nowMs),
+      leased: this.#leased - this.#withoutRoom(nowMs),
       inUse: [this.of.allowances.inUse, this.allowances.inUse, missing],
       missing: {
         held: heldAt(nowMs),
@@ -306,8 +314,11 @@ export class BucketShares implements BucketStatus {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /** Units counted both as leased and as refilled. A disconnected sidecar has both in one bucket of its allowance. */
-  #countedTwice(nowMs: number): number {
+  /**
+   * Leased units that take no room. A disconnected sidecar has its leased and its refilled units in one bucket of its
+   * allowance, and drops the frozen units of a rate.
+   */
+  #withoutRoom(nowMs: number): number {
     let units = 0;
     if (this.allowances.disconnectedIds.size > FEW_SIDECARS) return units;
     for (const id of this.allowances.disconnectedIds.keys()) {
@@ -315,8 +326,10 @@ export class BucketShares implements BucketStatus {
         [this.allowances.inUseOf(id) ?? [], this.of.allowances.inUseOf(id) ?? []].flat(),
       );
       const refilled = inUse.refilled(this.#limit, nowMs);
-      const room = this.allowanceOf(id) * this.#limit.burst - (this.#accounts.get(id)?.leased ?? 0);
-      units += Math.max(0, refilled - Math.max(0, room));
+      const leased = this.#accounts.get(id)?.leased ?? 0;
+      const dropped = this.#limit.isBudget ? 0 : Math.min(leased, this.#fallen.get(id) ?? 0);
+      const room = this.allowanceOf(id) * this.#limit.burst - (leased - dropped);
+      units += dropped + Math.max(0, refilled - Math.max(0, room));
     }
     return Math.floor(units);
   }
@@ -365,6 +378,7 @@ export class BucketShares implements BucketStatus {
     account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);
     this.granter.returned(id, back, nowMs);
     account.report = report;
+    this.#fallen.delete(id);
     this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
     if (report.isOver) this.#remove(account, nowMs);
     this.#update(back, nowMs);
@@ -377,6 +391,7 @@ export class BucketShares implements BucketStatus {
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
+    this.#fallen.delete(account.id);
   }
 
   /** How many of a sidecar's refilled units to charge. A bucket that started empty has paid for all earlier ones. */

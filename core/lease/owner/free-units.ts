@@ -58,12 +58,10 @@ export class FreeUnits {
     this.#limit = this.limit;
   }
 
-  /** Follows an edit of the rule. Returns whether the bucket's numbers have changed. */
-  follow(): boolean {
-    const { burst, perMs } = this.limit;
+  /** Follows an edit of the rule. */
+  follow(): void {
     this.rule = this.#tables.keys.ruleAt(this.#of.rule, this.slot);
     this.limit = this.#of.limitOf(this.rule);
-    return burst !== this.limit.burst || perMs !== this.limit.perMs;
   }
 
   /** Units available to calls, as of the last `refill`. */

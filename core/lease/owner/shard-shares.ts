@@ -147,8 +147,7 @@ export class ShardShares {
   /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     this.#replaceLimits(rules);
-    const changed = new Set([...this.#buckets.values()].filter(({ free }) => free.follow()));
-    for (const bucket of changed) bucket.reshape(nowMs);
+    const changed = new Set([...this.#buckets.values()].filter((bucket) => bucket.reshape(nowMs)));
     for (const [sidecar, { buckets }] of this.#accounts)
       for (const bucket of buckets.values())
         if (changed.has(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);

@@ -378,7 +378,7 @@ export class Share {
 
   /** The level without its frozen units. */
   #usableOf(level: number): number {
-    return Math.min(level, Math.max(0, level - this.#frozen));
+    return this.#frozen === 0 || level <= 0 ? level : Math.max(0, level - this.#frozen);
   }
 
   #isShortLocally(units: number, nowMs: number): boolean {
