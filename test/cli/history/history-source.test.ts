@@ -2,7 +2,10 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { adminRoutes } from '../../../admin/admin.ts';
+import type { Terminal } from '../../../cli/command/command.ts';
+import { FOCUS_GROUPS } from '../../../cli/history/focus.ts';
 import { controlHistory, sidecarHistory } from '../../../cli/history/history-source.ts';
+import { showHistory } from '../../../cli/history/show-history.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
 import { createClock } from '../../../runtime/clock.ts';
@@ -42,4 +45,31 @@ it.each([
 ])('a slow answer is not taken for a process that is away', async (at) => {
   const url = await serve(() => new Promise(() => undefined));
   await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
+});
+
+it('an earlier version, which has no custom parts, still gives FOCUS, and is named as the cause otherwise', async () => {
+  const names = {
+    hourMs: 0,
+    namespace: 'n',
+    agent: 'a',
+    user: 'u',
+    upstream: 'p',
+    model: 'm',
+    tool: 'unknown',
+  };
+  // This is how it answers a query that it cannot parse.
+  const url = await serve(async ({ by }) =>
+    by.includes('labels') ? ({ outcome: 'invalid' } as never) : [{ ...NO_AMOUNTS, ...names, calls: 1 }],
+  );
+  let printed = '';
+  const terminal = { out: (text: string) => void (printed += text) } as Terminal;
+  const request = { now: { wallMs: 0, timeZone: 'UTC' }, span: QUERY };
+  await showHistory(controlHistory(url), { ...request, form: 'focus', groups: FOCUS_GROUPS }, terminal);
+  expect(printed).toContain('Calls of a to m');
+  const byTeam = showHistory(
+    controlHistory(url),
+    { ...request, form: 'csv', groups: ['label:team'] },
+    terminal,
+  );
+  await expect(byTeam).rejects.toThrow('keeps no usage by label, claim or tag: upgrade it');
 });

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ROUTES } from '../../../admin/admin.ts';
-import type { HistoryRow } from '../../../core/history/usage-history.ts';
+import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
 import { unpack } from '../../../operator/history/packed.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
@@ -20,10 +20,11 @@ import { EVER, sorted } from './sample-sums.ts';
 const CANARY = 'canary-7f3a';
 const POLICY = policyOf([
   '{name: never, unit: Requests, match: {models: [gpt-4o]}, per: [pod], rates: [{limit: 0, window: 1h}]}',
+  '{name: jobs, unit: Requests, per: [pod, "tag:job"], rates: [{limit: 1000, window: 1s}]}',
 ]);
 const NAMESPACES = ['default', 'other'];
 
-type Replica = { rows(): Promise<HistoryRow[]>; kill(): Promise<unknown> };
+type Replica = { rows(by?: HistoryQuery['by']): Promise<HistoryRow[]>; kill(): Promise<unknown> };
 
 async function startReplica(words: readonly string[], relay: Relay): Promise<Replica> {
   const { process, said, finished } = startFlyball(['control', ...words, '--health', '127.0.0.1:0']);
@@ -35,9 +36,8 @@ async function startReplica(words: readonly string[], relay: Relay): Promise<Rep
   const [, health] = /metrics on (\S+)\/metrics/.exec(await said('/metrics\n')) ?? [];
   const port = Number(words[words.indexOf('--listen') + 1]?.split(':')[1]);
   relay.lead(port);
-  const path = ROUTES.usage.toPath({ ...EVER, by: ['namespace'] });
-  const rows = async (): Promise<HistoryRow[]> => {
-    const response = await fetch(health + path);
+  const rows = async (by: HistoryQuery['by'] = ['namespace']): Promise<HistoryRow[]> => {
+    const response = await fetch(health + ROUTES.usage.toPath({ ...EVER, by }));
     return response.ok ? sorted((await response.json()) as HistoryRow[]) : [];
   };
   return { kill, rows };
@@ -46,7 +46,11 @@ async function startReplica(words: readonly string[], relay: Relay): Promise<Rep
 async function chat({ openaiBaseUrl }: Governed, model = 'gpt-5'): Promise<number> {
   const response = await fetch(`${openaiBaseUrl}/chat/completions?q=${CANARY}`, {
     method: 'POST',
-    headers: { authorization: `Bearer sk-${CANARY}`, 'content-type': 'application/json' },
+    headers: {
+      authorization: `Bearer sk-${CANARY}`,
+      'content-type': 'application/json',
+      'flyball-tag-job': 'nightly',
+    },
     body: JSON.stringify({ model, messages: [{ role: 'user', content: CANARY }] }),
   });
   await response.text();
@@ -136,6 +140,11 @@ it("each replica has the provider's totals: after one is killed, after sidecars 
   await second.kill();
   const again = await Promise.all([start(0, 'third'), start(1, 'fourth')]);
   await expectBooks(again, sidecars);
+  const tagged = await until(
+    () => again[0].rows(['tags']),
+    ({ length }) => length > 0,
+  );
+  expect(tagged).toContainEqual(expect.objectContaining({ tags: '{"tag:job":"nightly"}', calls: 6 }));
 
   const sent = Buffer.concat(relays.flatMap((relay) => relay.sent)).toString();
   expect(sent).toContain('LIMIT_IS_ZERO');
