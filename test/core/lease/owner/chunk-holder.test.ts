@@ -317,6 +317,20 @@ describe('a new session of the hub', () => {
     expect(listing(new Cluster([]))).toMatchObject([{ isComplete: true, chunks: [] }]);
   });
 
+  it('is completed although the calls of many keys wait for it', () => {
+    const rule = budgetOf(10, { per: ['agent'] });
+    const cluster = new Cluster([rule]);
+    cluster.free = 0;
+    cluster.fields = { elsewhere: 10 };
+    cluster.session = 'restored';
+    for (let at = 0; at < 150; at++) {
+      cluster.world.call = createCall({ agent: `agent-${at}` });
+      cluster.world.ask(rule, { Requests: 1 });
+    }
+    expect(cluster.world.pass(600)).toEqual([]);
+    expect(cluster.draws.findLast(({ isComplete }) => isComplete)?.session).toBe('restored');
+  });
+
   it('gets every chunk in pages before it is complete', () => {
     const rule = budgetOf(10, { per: ['agent'] });
     const cluster = new Cluster([rule]);
