@@ -51,6 +51,7 @@ const VALUES = {
     unpricedModels: 'deny',
     withoutPolicy: 'deny',
     userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
+    userKeysUrl: 'https://id.example/keys',
     userTokenHeader: 'x-who',
     userClaim: 'email',
     userIssuer: 'us',

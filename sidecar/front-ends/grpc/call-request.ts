@@ -68,7 +68,9 @@ type DeclaredCost = {
 const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
 
 /** What it takes to parse a call. */
-export type ReadingContext = Pick<GrpcContext, 'workload' | 'governor' | 'roster' | 'prices' | 'tools'>;
+export type ReadingContext = Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'> & {
+  readonly governor: Pick<GrpcContext['governor'], 'active'>;
+};
 
 /** Parses the call of a request. The result is also `invalid` if `problems` already has entries. */
 export function readCall(

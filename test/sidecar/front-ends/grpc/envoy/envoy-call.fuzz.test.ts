@@ -4,21 +4,27 @@ import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RateLimitRequestSchema } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { ActiveRules } from '../../../../../sidecar/call/active-rules.ts';
 import { readEnvoyCall } from '../../../../../sidecar/front-ends/grpc/envoy/envoy-call.ts';
 import { AgentRoster } from '../../../../../sidecar/identity/agent-roster.ts';
 import { ToolMeter } from '../../../../../sidecar/protocol/meter/tool-meter.ts';
+import { actionOf } from '../../../../core/stops/actions.ts';
 import { bookOf, startPrices } from '../../../../prices.ts';
 import { WORKLOAD } from '../../../defaults.ts';
 
+const active = new ActiveRules({ wallMs: () => 0 });
+active.setStops('machine', [actionOf({ key: 'tag:job=a' })]);
+
 const CONTEXT = {
   workload: WORKLOAD,
+  governor: { active },
   roster: new AgentRoster(undefined),
   prices: startPrices(bookOf({}, 'alone')).prices,
   tools: new ToolMeter(),
 };
 
 const UNITS = ['requests', 'input_tokens', 'cache_read_tokens', 'total_tokens', 'cost_micros', 'compute_ms'];
-const NAMES = ['agent', 'user', 'session', 'tool', 'model', 'upstream', '__proto__', 'unit'];
+const NAMES = ['agent', 'user', 'session', 'tool', 'model', 'upstream', '__proto__', 'unit', 'tag:job'];
 
 const entry = fc.oneof(
   fc.record({ key: fc.constant('unit'), value: fc.constantFrom(...UNITS) }),
