@@ -290,7 +290,7 @@ const VALUES: Record<string, string[]> = {
 };
 
 /** Higher and lower amounts, and 0. One of them may expire. */
-function drawOverrides(dice: Dice, { unit, per = [] }: Limit): Limit['overrides'] {
+function drawOverrides(dice: Dice, { unit, per = [] }: Limit): NonNullable<Limit['overrides']> {
   const amounts = [...AMOUNTS[unit as Unit], { USD: '0.01', ArgumentSum: 2_000 }[unit] ?? 5, 0];
   const parts = per.filter((part) => part in VALUES);
   const until = () => new Date(START_MS + dice.one(500, 2_000, 5_000, 12_000)).toISOString();
