@@ -25,7 +25,7 @@ const WORLDS: readonly { readonly model: string; readonly about: string; readonl
   { model: 'share', about: 'three answers, two owners, of one part', bounds: { ANSWERS: 3, LIMIT: 1 } },
   { model: 'aside', about: 'a key that nobody has seen', bounds: {} },
   { model: 'slots', about: 'three owners, of either version', bounds: {} },
-  { model: 'slots', about: 'chunks of a budget, over two periods', bounds: { BUDGET: 1, MAX: 2 } },
+  { model: 'slots', about: 'chunks of a budget, over two periods', bounds: { BUDGET: 1 } },
 ];
 
 /** One search. */

@@ -36,6 +36,8 @@ export type WorldOptions = {
   readonly reportMs?: number | undefined;
   /** The priority that each sidecar reports; the policies allow all of them. Left out: Normal. */
   readonly priorityOf?: (at: number) => Priority;
+  /** For one of several clusters: their common time, and what else its owner sends. */
+  readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
 };
 
 /** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
@@ -72,7 +74,7 @@ const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
 
 /** It begins with an owner, and with sidecars that connect to it. */
 export class SharedWorld {
-  readonly agenda = new Agenda();
+  readonly agenda: Agenda;
   readonly choices: Choices;
   /** In the order of their decisions. */
   readonly calls: DecidedCall[] = [];
@@ -96,7 +98,8 @@ export class SharedWorld {
   readonly #register = new Map<string, number>();
   /** When the last message arrives, by way. */
   readonly #arrivesMs = new Map<number, number>();
-  readonly #serveAt = this.agenda.createTimer(() => this.#serve());
+  readonly #cluster: WorldOptions['cluster'];
+  readonly #serveAt: (atMs: number) => void;
   #rule: LimitRule;
   #revision = 1;
   #owner: ShardOwner | undefined;
@@ -108,7 +111,10 @@ export class SharedWorld {
   #processes = 0;
   #busyUntilMs = 0;
 
-  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf }: WorldOptions) {
+  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster }: WorldOptions) {
+    this.agenda = cluster?.agenda ?? new Agenda();
+    this.#cluster = cluster;
+    this.#serveAt = this.agenda.createTimer(() => this.#serve());
     this.#priorityOf = priorityOf;
     this.choices = createChoices(seed);
     this.#rule = rule;
@@ -244,6 +250,18 @@ export class SharedWorld {
     this.killOwner();
   }
 
+  /** The store loses all use. Kill the owner first. */
+  forgetUse(): void {
+    this.#saved.clear();
+    this.#heldShares = [];
+  }
+
+  /** The owner has got something that did not come from a sidecar. */
+  wakeOwner(): void {
+    this.#owner?.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
+    this.#serveAt(this.nowMs);
+  }
+
   startOwner(more: Partial<OwnerStart> = {}): void {
     this.#epoch += 1;
     const past = {
@@ -322,6 +340,7 @@ export class SharedWorld {
     if (due !== undefined) owner.useSaved(due, this.nowMs);
     if (owner.isHeldSharesDue && !this.#isSavingSlots) this.#saveSlots(owner);
     for (const [instance, reply] of owner.takeReplies(this.nowMs)) this.#reply(instance, reply);
+    this.#cluster?.serve(owner);
     this.#serveAt(due === undefined ? Math.max(this.nowMs + 1, owner.nextWakeMs) : this.nowMs + 1);
   }
 
