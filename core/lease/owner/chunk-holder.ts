@@ -84,11 +84,7 @@ export class ChunkHolder {
     this.#nextCheckMs = nowMs + CHECK_MS;
     for (const slot of buckets.chunkSlots) this.#chunkAt(slot, nowMs);
     for (const rule of this.#rules.values()) this.#openForDebts(rule, nowMs);
-    for (const chunk of this.#chunks.values()) {
-      if (chunk.isDue(nowMs)) this.#due.add(chunk);
-      const leftMs = Math.ceil(chunk.leftMs(nowMs));
-      if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
-    }
+    for (const chunk of this.#chunks.values()) this.#check(chunk, nowMs);
     for (const record of this.#records)
       if (record.periodEndMs <= buckets.wallMs(nowMs)) this.#due.add(record);
   }
@@ -194,6 +190,12 @@ export class ChunkHolder {
     });
   }
 
+  #check(chunk: HeldChunk, nowMs: number): void {
+    if (chunk.isDue(nowMs)) this.#due.add(chunk);
+    const leftMs = Math.ceil(chunk.leftMs(nowMs));
+    if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
+  }
+
   /** Use without a chunk comes from before the budget spanned clusters, or from shares of an earlier period. */
   #openForDebts(rule: LimitRule, nowMs: number): void {
     const { buckets, keys } = this.#context.tables;
@@ -215,10 +217,7 @@ export class ChunkHolder {
 
   /** The chunks that calls wait for come first. They leave room for the listing, which the hub may wait for in turn. */
   #toReports(nowMs: number): ReadonlyMap<Listed, ChunkReport> {
-    const waiting = new Map<Listed, number>();
-    for (const requested of this.#owner.waiting())
-      for (const { chunk, units } of this.#costsOf(requested, nowMs))
-        if (chunk !== undefined) waiting.set(chunk, (waiting.get(chunk) ?? 0) + units);
+    const waiting = this.#waitingCosts(nowMs);
     const reports = new Map<Listed, ChunkReport>();
     const first = [...waiting.keys()].slice(0, this.#unlisted === undefined ? MOST_CHUNKS : MOST_CHUNKS / 2);
     for (const queue of [first, this.#unlisted ?? [], this.#due])
@@ -228,6 +227,14 @@ export class ChunkHolder {
         if (report !== undefined) reports.set(listed, report);
       }
     return reports;
+  }
+
+  #waitingCosts(nowMs: number): ReadonlyMap<Listed, number> {
+    const waiting = new Map<Listed, number>();
+    for (const requested of this.#owner.waiting())
+      for (const { chunk, units } of this.#costsOf(requested, nowMs))
+        if (chunk !== undefined) waiting.set(chunk, (waiting.get(chunk) ?? 0) + units);
+    return waiting;
   }
 
   /** Undefined while the totals are not saved. */

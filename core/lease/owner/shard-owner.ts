@@ -263,12 +263,8 @@ export class ShardOwner {
 
   /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
-    const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
-    const { policySet } = this.#decider;
-    this.#decider.setWallClock(nowMs, wallMs);
-    if (this.#decider.policySet !== policySet) this.#applyToShares(nowMs);
+    const isNewPeriod = this.#setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
-    if (isNewPeriod) this.#sweepShares(nowMs);
     if (nowMs >= this.#nextChargeMs) {
       this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
       this.#decider.chargeRunning(nowMs);
@@ -359,6 +355,16 @@ export class ShardOwner {
   get #nextExpiryMs(): number {
     const { wallClock } = this.#decider;
     return Math.ceil(wallClock.nextExpiryWallMs - wallClock.wallMs(0));
+  }
+
+  /** Ends the overrides and periods that are over. True if a period may have ended. */
+  #setWallClock(nowMs: number, wallMs: number): boolean {
+    const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
+    const { policySet } = this.#decider;
+    this.#decider.setWallClock(nowMs, wallMs);
+    if (this.#decider.policySet !== policySet) this.#applyToShares(nowMs);
+    if (isNewPeriod) this.#sweepShares(nowMs);
+    return isNewPeriod;
   }
 
   #applyToShares(nowMs: number): void {
