@@ -149,9 +149,9 @@ it('the budgets are used up, and none is exceeded', async () => {
   expect(billed()).toBeLessThanOrEqual(BUDGET.company);
   expect(billed('sales')).toBeLessThanOrEqual(BUDGET.sales);
   expect(billed('research')).toBeLessThanOrEqual(BUDGET.research);
-  // The killed owners had saved some use ahead.
+  // A killed owner costs the use that it had saved ahead, and the shares that were in transit.
   expect(billed()).toBeGreaterThan(0.97 * BUDGET.company);
-  expect(billed('sales')).toBeGreaterThan(0.97 * BUDGET.sales);
+  expect(billed('sales')).toBeGreaterThan(0.9 * BUDGET.sales);
   for (const cluster of ['eu', 'us'])
     expect(out).toMatch(new RegExp(`^${cluster} .* label:team=research `, 'm'));
 }, 600_000);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import * as z from 'zod/mini';
 import { DESCRIPTIONS } from '../../core/policy/description.ts';
+import { hasHub } from './hub.ts';
 import { judge, type Violation } from './judge.ts';
 import { type Run, type Scenario, type Seen, START_MS } from './model.ts';
 import { createRandom, drawScenario, smaller } from './scenario.ts';
@@ -12,9 +13,14 @@ import { followFakeTimers } from './virtual-time.ts';
 import { play, toDocuments } from './world.ts';
 
 const { SEED = 1, FUZZ_CASES = 60, SCENARIO, TALLY, KIND = '' } = process.env;
+const seedsOf = (length: number): number[] =>
+  Array.from({ length }, (_, at) => Number(SEED) * 1_000_000 + at);
+
+/** Few scenarios have a hub, so each run adds some. */
+const HUB_SEEDS = seedsOf(1_000).filter((seed) => hasHub(drawScenario(seed)));
 const SEEDS = SCENARIO
   ? [Number(SCENARIO)]
-  : Array.from({ length: Number(FUZZ_CASES) }, (_, at) => Number(SEED) * 1_000_000 + at);
+  : [...new Set([...seedsOf(Number(FUZZ_CASES)), ...HUB_SEEDS.slice(0, 3)])];
 
 /** Below the time after which `make fuzz` takes a round for hung. */
 const TIMEOUT_MS = TALLY ? 3_600_000 : 280_000;

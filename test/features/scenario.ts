@@ -306,7 +306,7 @@ function drawOverrides(dice: Dice, { unit, per = [] }: Limit): NonNullable<Limit
   }));
 }
 
-function addKeysToLimit(dice: Dice, limit: Limit, hasControl: boolean): void {
+function addKeysToLimit(dice: Dice, limit: Limit): void {
   const drawPart = () => dice.usual(...Object.keys(VALUES), 'claim:group', 'tag:project');
   if (dice.chance(0.8)) {
     limit.per = [...new Set([...(limit.per ?? []), ...dice.many(dice.one(1, 1, 2), drawPart)])];
@@ -318,8 +318,7 @@ function addKeysToLimit(dice: Dice, limit: Limit, hasControl: boolean): void {
   limit.match = { ...limit.match, ...match };
   const { budget, onLimit } = limit;
   if (budget === undefined || budget.pace || 'resetAfterIdle' in budget || onLimit?.action === 'Ask') return;
-  // Without a control plane, a budget of all clusters is an ordinary one.
-  budget.scope = hasControl ? 'Cluster' : dice.one('Cluster', 'AllClusters');
+  budget.scope = dice.usual('AllClusters', 'Cluster');
 }
 
 /** A running call has only the parts that were named when it began, so stops get one that is named throughout. */
@@ -333,10 +332,10 @@ function addKeysToStops(dice: Dice, { policies: { main }, steps }: Scenario): vo
 }
 
 /** Gives the limits of a scenario custom keys, overrides and a scope, and its calls tags and tokens. */
-function addKeys(dice: Dice, { policies, steps, hasControl }: Scenario): void {
+function addKeys(dice: Dice, { policies, steps }: Scenario): void {
   const edits = steps.map((step) => (step.do === 'edit' ? step.set : undefined));
   for (const limit of [policies.main, policies.cluster, ...edits].flatMap((spec) => spec?.limits ?? []))
-    addKeysToLimit(dice, limit, hasControl === true);
+    addKeysToLimit(dice, limit);
   // A user has a token in all calls that can carry one, or in none.
   const claims: Record<string, string | undefined> = {
     ann: dice.one('staff', 'staff', undefined),
@@ -354,7 +353,10 @@ export function drawScenario(seed: number): Scenario {
   const scenario = drawWithoutKeys(dice);
   if (dice.chance(0.4)) addKeys(dice, scenario);
   addKeysToStops(dice, scenario);
-  return scenario;
+  // Without a control plane, a budget over all clusters is an ordinary one. With one, the world has a hub.
+  const { meter: _, ...policies } = scenario.policies;
+  const hasHub = JSON.stringify(scenario).includes('AllClusters') && dice.chance(0.7);
+  return hasHub ? { ...scenario, policies, hasControl: true } : scenario;
 }
 
 function drawWithoutKeys(dice: Dice): Scenario {

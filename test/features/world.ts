@@ -16,6 +16,7 @@ import { freePorts } from '../operator/store/etcd.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
 import { SILENT } from '../silent-log.ts';
 import { send } from './agents.ts';
+import { hasHub, linkTo, startHub } from './hub.ts';
 import {
   type Action,
   type Call,
@@ -115,6 +116,7 @@ class World {
   readonly #folder = mkdtempSync(join(tmpdir(), 'flyball-features-'));
   readonly #upstream = new Upstream((fact) => this.#record(fact));
   readonly #control = new ControlWorld();
+  readonly #hubWorld = new ControlWorld();
   readonly #link = new Link();
   readonly #callers: Promise<void>[] = [];
   readonly #open = new Set<AbortController>();
@@ -122,6 +124,7 @@ class World {
   readonly #subjects = new Map<string, Subject | undefined>();
   #governed!: Governed;
   #replica: WorldReplica | undefined;
+  #hub: WorldReplica | undefined;
   #rules: Rules;
   #activation: NodeJS.Timeout | undefined;
   #reachableAtMs = 0;
@@ -172,6 +175,11 @@ class World {
     });
     while (control && !(await this.#ask('GET /readyz', this.#governed.sidecar.healthPort)).isOk)
       await sleep(250);
+    while (
+      this.#hub &&
+      (await this.#ask('GET /v1/shares', this.#hub.healthPort)).body.includes('"awaited":["')
+    )
+      await sleep(250);
     this.#record({ is: 'change', rules: this.#rules, by: policies });
     this.#record({ is: 'active' });
   }
@@ -191,8 +199,10 @@ class World {
     const [port = 0] = await freePorts(1);
     const listen = { host: '127.0.0.1', port };
     this.#link.target = port;
-    this.#replica = await this.#control.start(toText(this.#scenario.policies), {
-      settings: { listen, advertise },
+    const policies = toText(this.#scenario.policies);
+    if (hasHub(this.#scenario)) this.#hub = await startHub(this.#hubWorld, policies);
+    this.#replica = await this.#control.start(policies, {
+      settings: { listen, advertise, ...(this.#hub && linkTo(this.#hub)) },
     });
     return this.#replica.address;
   }
@@ -244,6 +254,7 @@ class World {
     for (const controller of this.#open) controller.abort();
     await (this.#closed ?? this.#governed?.close());
     await this.#control.close();
+    await this.#hubWorld.close();
     this.#link.cut();
     this.#link.server.close();
     this.#upstream.close();
@@ -283,6 +294,7 @@ class World {
     const spec = Object.fromEntries(fields.filter(([name]) => !unset.includes(name)));
     const policies = { ...this.#rules.policies, [policy]: spec };
     this.#change({ ...this.#rules, policies }, { [policy]: spec });
+    this.#hub?.edit(toText(policies));
     if (this.#replica !== undefined) this.#replica.edit(toText(policies));
     else {
       this.#record({ is: 'active' });
@@ -364,7 +376,9 @@ class World {
       atMs: Date.now(),
     };
     this.#record({ is: 'top-up' });
-    await this.#ask(`POST /v1/budget?act=${encodeURIComponent(JSON.stringify(act))}`);
+    // A budget over all clusters is changed at the hub, and any other in the cluster.
+    const line = `POST /v1/budget?act=${encodeURIComponent(JSON.stringify(act))}`;
+    if ((await this.#ask(line)).body.includes('at-hub')) await this.#ask(line, this.#hub?.healthPort);
   }
 
   /** Waits first for the control plane, and for tasks, which outlive their requests. */
