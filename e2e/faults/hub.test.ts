@@ -143,8 +143,8 @@ it('the budgets are used up, and none is exceeded', async () => {
   // Longer than any fault delays a call.
   for (let before = -1; billed() > before; await pause(20_000)) before = billed();
   const out = await runProgram(FLYBALL, ['top', '--control', hub.said[1] ?? '']);
-  console.log(
-    `${out}\nbilled: ${['', 'sales', 'research', 'eu-', 'us-'].map((part) => `${part || 'all'} ${billed(part)}`)}`,
+  process.stdout.write(
+    `${out}\nbilled: ${['', 'sales', 'research', 'eu-', 'us-'].map((part) => `${part || 'all'} ${billed(part)}`)}\n`,
   );
   expect(billed()).toBeLessThanOrEqual(BUDGET.company);
   expect(billed('sales')).toBeLessThanOrEqual(BUDGET.sales);

@@ -20,7 +20,14 @@ const EMPTY: Draw = { shard: 0, session: '', isComplete: false, chunks: [] };
 const REPORT: ChunkReport = {
   name: { ruleId: 'other', kind: 'key', key: [], payer: '' },
   holder: 'first',
-  ...{ periodEndMs: 1, leasedTotal: 0, returned: 0, most: 0, level: 0, debt: 0, wanted: 5, lacking: 1 },
+  periodEndMs: 1,
+  leasedTotal: 0,
+  returned: 0,
+  most: 0,
+  level: 0,
+  debt: 0,
+  wanted: 5,
+  lacking: 1,
 };
 
 const world = new ControlWorld();
