@@ -219,7 +219,7 @@ repeats: .cache/clients/.installed ## measure how much of real agents' requests 
 
 .PHONY: upgrade-test
 upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the released version under load, and check that no limit is exceeded
-	@$(NODE) test/upgrade/new-fields.ts .cache/released/$(RELEASED)
+	@$(NODE) test/upgrade/new-fields/main.ts .cache/released/$(RELEASED)
 	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)
 
 # Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The

@@ -24,7 +24,6 @@ export default {
         'scripts/*.ts',
         'test/**/*.test.ts',
         'test/**/main.ts',
-        'test/upgrade/new-fields.ts',
         'e2e/**/*.test.ts',
         'e2e/main.ts',
         'e2e/vitest.config.ts',

@@ -170,5 +170,6 @@ it('each field of a policy is drawn, or listed with a reason', () => {
 it('the judge shares no code with the sidecar', () => {
   const importsOf = (file: string) =>
     readFileSync(join(import.meta.dirname, file), 'utf8').match(/(?<=(from|import) ?\(?')[^']+/g) ?? [];
-  expect([importsOf('judge.ts'), importsOf('model.ts')]).toEqual([['./model.ts'], []]);
+  expect(importsOf('judge.ts')).toEqual(['./model.ts', './rules.ts']);
+  expect([importsOf('rules.ts'), importsOf('model.ts')]).toEqual([['./model.ts'], []]);
 });

@@ -2,29 +2,34 @@
 // change spreads, the sidecar may follow either.
 
 import {
-  APP,
   type Call,
   type Denial,
-  FROM_ANN,
   isModelCall,
-  LARGE_AMOUNT,
   type Limit,
   METER,
-  NAMESPACE_LABELS,
-  NOT_FOR_RED,
-  POD_LABELS,
   type Rules,
   type Run,
   type Seen,
-  type Spec,
   START_MS,
-  type Stop,
   type Subject,
-  type ToolRule,
   type ToolUse,
   UPSTREAMS,
   USAGE,
 } from './model.ts';
+import {
+  amountOf,
+  between,
+  enforced,
+  guards,
+  isRestricted,
+  isStopped,
+  keyOf,
+  limitsOf,
+  matches,
+  needsYes,
+  stopsOf,
+  toMs,
+} from './rules.ts';
 
 export type Violation = { kind: string; detail: string };
 
@@ -93,132 +98,6 @@ const found = (kind: string, trip: Trip | undefined, detail: string): Violation 
   kind,
   detail: trip ? `request ${trip.id}: ${detail}` : detail,
 });
-
-// What the rules say.
-
-const ACTIONS: Record<string, string> = {
-  delete_file: 'DeleteFiles',
-  send_email: 'SendMail',
-  make_payment: 'MakePayments',
-};
-
-const names = (globs: string[] | undefined, name: string): boolean =>
-  (globs ?? []).some((glob) => (glob.endsWith('*') ? name.startsWith(glob.slice(0, -1)) : glob === name));
-const selects = (spec: Spec): boolean => (spec.selector?.matchLabels?.app ?? APP) === APP;
-const enforced = ({ policies }: Rules): Spec[] =>
-  Object.values(policies).filter((spec) => selects(spec) && spec.mode !== 'Shadow');
-const applies = (rules: ToolRule[] | undefined, { tool, amount }: ToolUse): boolean =>
-  (rules ?? []).some(({ tools, when }) => names(tools, tool) && (when !== LARGE_AMOUNT || amount > 100));
-const toMs = (duration: string): number =>
-  Number.parseInt(duration, 10) * (duration.endsWith('m') ? 60_000 : 1_000);
-
-function stopsOf(rules: Rules, call: Call, atMs: number): Stop[] {
-  return [...rules.stops, ...enforced(rules).flatMap(({ stops = [] }) => stops)].filter(
-    (stop) =>
-      (['agent', 'user', 'session'] as const).every((part) => (stop[part] ?? call[part]) === call[part]) &&
-      (stop.key === undefined || hasValue(call, stop.key.replace(/=.*/, ''), stop.key.split('=').slice(1))) &&
-      (stop.until === undefined || START_MS + atMs < Date.parse(stop.until)),
-  );
-}
-
-function isStopped(rules: Rules, call: Call, use: ToolUse | undefined, atMs: number): boolean {
-  return stopsOf(rules, call, atMs).some(({ tool }) => tool === undefined || tool === use?.tool);
-}
-
-function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
-  return enforced(rules).some(
-    (spec) =>
-      names(spec.restrictedTools, use.tool) ||
-      applies(spec.restrictedCalls, use) ||
-      spec.restrictedActions?.includes(ACTIONS[use.tool] ?? '') ||
-      (spec.allowedTools?.includes(use.tool) === false &&
-        (!isModelCall(call) || spec.governAgentTools === 'All')),
-  );
-}
-
-const needsYes = (rules: Rules, use: ToolUse): boolean =>
-  enforced(rules).some(({ requireApproval }) => applies(requireApproval, use));
-
-/** Whether the answers to this call are surely read. */
-function guards(rules: Rules, call: Call, atMs: number): boolean {
-  const hasRule = (spec: Spec) =>
-    spec.restrictedTools ?? spec.restrictedCalls ?? spec.restrictedActions ?? spec.requireApproval;
-  return enforced(rules).some(hasRule) || stopsOf(rules, call, atMs).length > 0;
-}
-
-/** The enforced limits by `policy/limit`. */
-function limitsOf({ policies }: Rules): Map<string, Limit> {
-  return new Map(
-    Object.entries(policies).flatMap(([policy, spec]) =>
-      (spec.limits ?? [])
-        .filter((limit) => selects(spec) && (limit.mode ?? spec.mode) !== 'Shadow')
-        .map((limit) => [`${policy}/${limit.name}`, limit] as const),
-    ),
-  );
-}
-
-/** docs/reference/policy.md#custom-keys. Undefined if the call has none. */
-function partOf(call: Call, part: string): string | undefined {
-  const labels = Object.entries({ ...POD_LABELS, ...NAMESPACE_LABELS }).map(([name, value]) => [
-    `label:${name}`,
-    value,
-  ]);
-  const own = { upstream: UPSTREAMS[call.via], 'tag:project': call.tag, 'claim:group': call.claim };
-  return { ...call, ...Object.fromEntries(labels), ...own }[part];
-}
-
-function hasValue(call: Call, part: string, globs: string[]): boolean {
-  const value = partOf(call, part);
-  return value === undefined ? globs.includes('unknown') : names(globs, value);
-}
-
-/** docs/reference/policy.md#overrides: the limit with the amount that this call's key has at that time. */
-function asOverridden(limit: Limit, call: Call, atMs: number): Limit {
-  const override = limit.overrides?.find(
-    ({ key, until }) =>
-      (until === undefined || START_MS + atMs < Date.parse(until)) &&
-      Object.entries(key).every(([part, glob]) => hasValue(call, part, [glob])),
-  );
-  if (override === undefined) return limit;
-  const amount = Number(override.limit);
-  if (limit.max !== undefined) return { ...limit, max: amount };
-  if (limit.budget !== undefined) return { ...limit, budget: { ...limit.budget, limit: amount } };
-  const rates = (limit.rates ?? []).map(({ burst, ...rate }) => {
-    const scaled = Math.floor((Number(burst ?? rate.limit) * amount) / Number(rate.limit));
-    return { ...rate, limit: amount, burst: amount === 0 ? 0 : Math.max(1, scaled) };
-  });
-  return { ...limit, rates };
-}
-
-const amountOf = ({ max, budget, rates }: Limit): number => Number(max ?? budget?.limit ?? rates?.[0]?.limit);
-
-/** The limit as it applies to this call at two times, the smaller first. At most one override of a limit expires. */
-function between(limit: Limit, call: Call, fromMs: number, toMs: number): [Limit, Limit] {
-  const [first, last] = [asOverridden(limit, call, fromMs), asOverridden(limit, call, toMs)];
-  return amountOf(first) <= amountOf(last) ? [first, last] : [last, first];
-}
-
-function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | undefined): boolean {
-  const values = {
-    agents: call.agent,
-    upstreams: UPSTREAMS[call.via],
-    kinds: use ? 'Tool' : 'LLM',
-    tools: use?.tool ?? '',
-  };
-  return (
-    Object.entries(values).every(([field, value]) => names(match[field as 'tools'] ?? ['*'], value)) &&
-    (match.when !== FROM_ANN || call.user === 'ann') &&
-    (match.when !== NOT_FOR_RED || call.tag !== 'red') &&
-    Object.entries(match.keys ?? {}).every(([part, globs]) => hasValue(call, part, globs)) &&
-    (unit !== 'ToolCalls' || use !== undefined)
-  );
-}
-
-/** docs/reference/policy.md#keys: a verified user has a key and sessions of their own. */
-function keyOf({ per = [] }: Limit, call: Call): string {
-  const isOwn = call.claim !== undefined && (per.includes('user') || per.includes('session'));
-  return [...per.map((part) => partOf(call, part)), isOwn && call.user].join();
-}
 
 // 1. Nothing passes that the rules of that moment forbid. One approval allows one call.
 
@@ -369,13 +248,18 @@ function* exceededLimits(story: Story): Generator<Violation> {
   }
 }
 
+/** Until when a stop can end the request. Undefined if none can. */
+function stoppableUntil({ call, left, ended }: Trip): Moment | undefined {
+  // A request that waits for memory is not yet read, so no stop is known to match it.
+  if (call.isLarge && left === undefined) return undefined;
+  return call.via === 'grpc' ? (left ?? ended) : ended;
+}
+
 function* unendedCalls(story: Story): Generator<Violation> {
   for (const trip of story.trips) {
-    const { call, left, ended } = trip;
-    const end = call.via === 'grpc' ? (left ?? ended) : ended;
+    const { call } = trip;
+    const end = stoppableUntil(trip);
     if (end === undefined || end.atMs - trip.atMs <= 1_000) continue;
-    // A request that waits for memory is not yet read, so no stop is known to match it.
-    if (call.isLarge && left === undefined) continue;
     const from = story.moments.findLast(({ atMs }) => atMs < end.atMs - 1_000)?.at ?? 0;
     const isOver = (rules: Rules) => membersOf(call).some((use) => isStopped(rules, call, use, end.atMs));
     if (story.rules(from, end.at).every(isOver))
@@ -640,6 +524,12 @@ function mayBeShrunk(story: Story, at: number): boolean {
   return story.has(['control-lost'], 0, at) || story.rules(0, at).some(isAdaptive);
 }
 
+/** The amount of the key that a denial shows, if it can be compared with the written ones. */
+function shownAmount(denial: Denial, { overrides, unit }: Limit): number | undefined {
+  const quota = denial.reason === 'LIMIT_IS_ZERO' ? 0 : denial.limit?.quota;
+  return quota === 0 || (overrides && COUNTED.includes(unit)) ? quota : undefined;
+}
+
 function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): Generator<Violation> {
   const { at = 0, atMs = 0, text = '' } = trip.ended ?? {};
   const others = story.trips.filter(
@@ -651,10 +541,8 @@ function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): 
   const showsRoom =
     denial.limit && denial.limit.remaining >= denial.limit.requested && limit.unit !== 'ArgumentSum';
   const amounts = between(limit, trip.call, trip.atMs, atMs).map(amountOf);
-  const quota = denial.reason === 'LIMIT_IS_ZERO' ? 0 : denial.limit?.quota;
-  const isComparable =
-    quota === 0 || (quota !== undefined && limit.overrides && COUNTED.includes(limit.unit));
-  if (isComparable && !amounts.includes(quota) && !story.has(['top-up', 'approve'], 0, at))
+  const quota = shownAmount(denial, limit);
+  if (quota !== undefined && !amounts.includes(quota) && !story.has(['top-up', 'approve'], 0, at))
     yield found('denial-shows-other-amount', trip, `${shown}, but its key has ${amounts}`);
   else if (COUNTED.includes(limit.unit) && hasRoom(limit, trip, others, atMs))
     yield found('denied-with-room', trip, shown);

@@ -359,6 +359,15 @@ export function drawScenario(seed: number): Scenario {
   return hasHub ? { ...scenario, policies, hasControl: true } : scenario;
 }
 
+/** Some calls, then some events. */
+function addRound(dice: Dice, scenario: Scenario): void {
+  for (const call of dice.many(dice.one(2, 3, 4), () => drawCall(dice)))
+    scenario.steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });
+  for (let events = dice.one(1, 2, 3); events > 0; events -= 1)
+    for (const event of drawEvents(dice, JSON.stringify(scenario)))
+      scenario.steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
+}
+
 function drawWithoutKeys(dice: Dice): Scenario {
   const hasControl = dice.chance(0.12);
   // Features can hide each other's gaps, so some scenarios start with only one or two.
@@ -378,13 +387,7 @@ function drawWithoutKeys(dice: Dice): Scenario {
       ...scenario,
       steps: [{ do: 'call', call: { ...drawCall(dice), timeoutS: 4, habit: 'repeats' } }],
     };
-  for (let rounds = dice.one(1, 2, 3); rounds > 0; rounds -= 1) {
-    for (const call of dice.many(dice.one(2, 3, 4), () => drawCall(dice)))
-      scenario.steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });
-    for (let events = dice.one(1, 2, 3); events > 0; events -= 1)
-      for (const event of drawEvents(dice, JSON.stringify(scenario)))
-        scenario.steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
-  }
+  for (let rounds = dice.one(1, 2, 3); rounds > 0; rounds -= 1) addRound(dice, scenario);
   // The sidecar sees an abort only behind the unread body, so it may still allow and count such a call.
   const isLarge = dice.chance(0.1) && !scenario.steps.some((step) => step.do === 'abort');
   if (isLarge) for (const step of scenario.steps) if (step.do === 'call') step.call.isLarge = true;

@@ -61,11 +61,11 @@ it('an earlier version, which has no custom parts, still gives FOCUS, and is nam
   const url = await serve(async ({ by }) =>
     by.includes('labels') ? ({ outcome: 'invalid' } as never) : [{ ...NO_AMOUNTS, ...names, calls: 1 }],
   );
-  let printed = '';
-  const terminal = { out: (text: string) => void (printed += text) } as Terminal;
+  const printed: string[] = [];
+  const terminal = { out: (text: string) => void printed.push(text) } as Terminal;
   const request = { now: { wallMs: 0, timeZone: 'UTC' }, span: QUERY };
   await showHistory(controlHistory(url), { ...request, form: 'focus', groups: FOCUS_GROUPS }, terminal);
-  expect(printed).toContain('Calls of a to m');
+  expect(printed.join('')).toContain('Calls of a to m');
   const byTeam = showHistory(
     controlHistory(url),
     { ...request, form: 'csv', groups: ['label:team'] },

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { Decider } from '../../../core/decide/decider.ts';
-import type { Past } from '../../../core/key/key-table.ts';
 import { keyOf } from '../../../core/key/key.ts';
+import type { Past } from '../../../core/key/key-table.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { readUse } from '../../../core/notices/budget-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';

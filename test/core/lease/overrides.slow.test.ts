@@ -233,32 +233,39 @@ it('what a lost sidecar may have spent costs each key in proportion to its amoun
 /** From `atMs` on, the user has this multiple of the written amount. */
 type Change = { readonly atMs: number; readonly user: string; readonly factor: number };
 
-/** Units beyond the limit at the worst moment. A lower amount leaves a rate at most its burst. */
-function excessOf({ shape }: LimitRule, changes: readonly Change[], calls: readonly DecidedCall[]): number {
-  let excess = 0;
-  for (const [user, own] of Map.groupBy(allowedOf(calls), (call) => call.user)) {
-    const ofUser = changes.filter((change) => change.user === user);
-    // A call that waited for a grant during a change may have been granted before it.
-    const crosses = (call: DecidedCall): boolean =>
-      ofUser.some(({ atMs }) => call.cameMs <= atMs && atMs <= call.atMs);
-    let [level, factor, lastMs] = [shape.capacity, 1, 0];
-    for (const event of [...own, ...ofUser].sort((a, b) => a.atMs - b.atMs)) {
-      level = Math.min(
-        factor * shape.capacity,
-        level + (factor * shape.limit * (event.atMs - lastMs)) / shape.windowMs,
-      );
-      lastMs = event.atMs;
-      if ('factor' in event) {
-        if (event.factor > factor || shape.calendar !== undefined)
-          level += (event.factor - factor) * shape.capacity;
-        factor = event.factor;
-      } else if (!crosses(event)) {
-        level -= event.used;
-        excess = Math.max(excess, -level - 1e-6);
-      }
+/** One user's units beyond the limit at the worst moment. A lower amount leaves a rate at most its burst. */
+function excessOfUser(
+  { shape }: LimitRule,
+  changes: readonly Change[],
+  calls: readonly DecidedCall[],
+): number {
+  // A call that waited for a grant during a change may have been granted before it.
+  const crosses = (call: DecidedCall): boolean =>
+    changes.some(({ atMs }) => call.cameMs <= atMs && atMs <= call.atMs);
+  let [level, factor, lastMs, excess] = [shape.capacity, 1, 0, 0];
+  for (const event of [...calls, ...changes].sort((a, b) => a.atMs - b.atMs)) {
+    level = Math.min(
+      factor * shape.capacity,
+      level + (factor * shape.limit * (event.atMs - lastMs)) / shape.windowMs,
+    );
+    lastMs = event.atMs;
+    if ('factor' in event) {
+      if (event.factor > factor || shape.calendar !== undefined)
+        level += (event.factor - factor) * shape.capacity;
+      factor = event.factor;
+    } else if (!crosses(event)) {
+      level -= event.used;
+      excess = Math.max(excess, -level - 1e-6);
     }
   }
   return excess;
+}
+
+/** The largest excess of any user. */
+function excessOf(rule: LimitRule, changes: readonly Change[], calls: readonly DecidedCall[]): number {
+  const changesOf = (user: string) => changes.filter((change) => change.user === user);
+  const byUser = [...Map.groupBy(allowedOf(calls), (call) => call.user)];
+  return Math.max(0, ...byUser.map(([user, own]) => excessOfUser(rule, changesOf(user), own)));
 }
 
 describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {

@@ -85,6 +85,15 @@ const turn = fc.record({
 });
 type Turn = typeof turn extends fc.Arbitrary<infer Value> ? Value : never;
 
+/** The items of one step of the history. */
+type Step = (isLast: boolean) => object[];
+
+/** Changes the earlier steps, if the turn does so. */
+function rewrite(steps: Step[], { kind, at }: Turn, edited: Step): void {
+  if (kind === 'edit') steps[at % (steps.length + 1)] = edited;
+  if (kind === 'compact') steps.splice(0, steps.length / 2);
+}
+
 /** In its last turns the agent is stuck, and another user asks. */
 const LOOP_TURNS = 6;
 
@@ -99,15 +108,17 @@ async function play(api: Api, turns: readonly Turn[]) {
   );
   const upstreams = everyUpstream({ url: provider.url.origin });
   const governed = await start({ policies: POLICIES, settings: { upstreams } });
-  const stepOf = (id: string, bytes: number) => (isLast: boolean) =>
-    ITEMS[api]({ args: { bytes }, result: code(`part${bytes}`, bytes) }, id, isLast);
-  const steps: ((isLast: boolean) => object[])[] = [];
+  const stepOf =
+    (id: string, bytes: number): Step =>
+    (isLast) =>
+      ITEMS[api]({ args: { bytes }, result: code(`part${bytes}`, bytes) }, id, isLast);
+  const steps: Step[] = [];
   const stuck = Array<Turn>(LOOP_TURNS).fill({ kind: 'grow', at: 0, resultBytes: 5_000 });
   const seen = [];
-  for (const [number, { kind, at, resultBytes }] of [...turns, ...stuck].entries()) {
+  for (const [number, each] of [...turns, ...stuck].entries()) {
+    const { kind, resultBytes } = each;
     const isStuck = number >= turns.length;
-    if (kind === 'edit') steps[at % (steps.length + 1)] = stepOf(`edited_${number}`, 20);
-    if (kind === 'compact') steps.splice(0, steps.length / 2);
+    rewrite(steps, each, stepOf(`edited_${number}`, 20));
     if (kind === 'delete') answers.push(deletes);
     steps.push(stepOf(`call_${number}`, resultBytes + (isStuck ? 0 : number)));
     const history = [

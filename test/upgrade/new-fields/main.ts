@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createProvider } from '../../examples/provider/provider.ts';
-import { until } from '../sidecar/until.ts';
-import { MixedCluster } from './mixed-cluster.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { until } from '../../sidecar/until.ts';
+import { MixedCluster } from '../mixed-cluster.ts';
 
 const CHECKOUT = process.argv[2] ?? assert.fail('missing argument FOLDER: run make upgrade-test');
 const RELEASED = join(CHECKOUT, 'bin/flyball');
-const CURRENT = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
+const CURRENT = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
 
 // Its sidecars reject a whole revision for one unknown field, so a stand-in cannot reach them.
 if (basename(CHECKOUT).startsWith('af812ab')) process.exit(0);

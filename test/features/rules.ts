@@ -1,0 +1,145 @@
+// What a set of rules says about one call, read from the manual for the judge. It shares no code with the sidecar.
+
+import {
+  APP,
+  type Call,
+  FROM_ANN,
+  isModelCall,
+  LARGE_AMOUNT,
+  type Limit,
+  NAMESPACE_LABELS,
+  NOT_FOR_RED,
+  POD_LABELS,
+  type Rules,
+  type Spec,
+  START_MS,
+  type Stop,
+  type ToolRule,
+  type ToolUse,
+  UPSTREAMS,
+} from './model.ts';
+
+const ACTIONS: Record<string, string> = {
+  delete_file: 'DeleteFiles',
+  send_email: 'SendMail',
+  make_payment: 'MakePayments',
+};
+
+const names = (globs: string[] | undefined, name: string): boolean =>
+  (globs ?? []).some((glob) => (glob.endsWith('*') ? name.startsWith(glob.slice(0, -1)) : glob === name));
+const selects = (spec: Spec): boolean => (spec.selector?.matchLabels?.app ?? APP) === APP;
+export const enforced = ({ policies }: Rules): Spec[] =>
+  Object.values(policies).filter((spec) => selects(spec) && spec.mode !== 'Shadow');
+const applies = (rules: ToolRule[] | undefined, { tool, amount }: ToolUse): boolean =>
+  (rules ?? []).some(({ tools, when }) => names(tools, tool) && (when !== LARGE_AMOUNT || amount > 100));
+export const toMs = (duration: string): number =>
+  Number.parseInt(duration, 10) * (duration.endsWith('m') ? 60_000 : 1_000);
+
+export function stopsOf(rules: Rules, call: Call, atMs: number): Stop[] {
+  return [...rules.stops, ...enforced(rules).flatMap(({ stops = [] }) => stops)].filter(
+    (stop) =>
+      (['agent', 'user', 'session'] as const).every((part) => (stop[part] ?? call[part]) === call[part]) &&
+      (stop.key === undefined || hasValue(call, stop.key.replace(/=.*/, ''), stop.key.split('=').slice(1))) &&
+      (stop.until === undefined || START_MS + atMs < Date.parse(stop.until)),
+  );
+}
+
+export function isStopped(rules: Rules, call: Call, use: ToolUse | undefined, atMs: number): boolean {
+  return stopsOf(rules, call, atMs).some(({ tool }) => tool === undefined || tool === use?.tool);
+}
+
+export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
+  return enforced(rules).some(
+    (spec) =>
+      names(spec.restrictedTools, use.tool) ||
+      applies(spec.restrictedCalls, use) ||
+      spec.restrictedActions?.includes(ACTIONS[use.tool] ?? '') ||
+      (spec.allowedTools?.includes(use.tool) === false &&
+        (!isModelCall(call) || spec.governAgentTools === 'All')),
+  );
+}
+
+export const needsYes = (rules: Rules, use: ToolUse): boolean =>
+  enforced(rules).some(({ requireApproval }) => applies(requireApproval, use));
+
+/** Whether the answers to this call are surely read. */
+export function guards(rules: Rules, call: Call, atMs: number): boolean {
+  const hasRule = (spec: Spec) =>
+    spec.restrictedTools ?? spec.restrictedCalls ?? spec.restrictedActions ?? spec.requireApproval;
+  return enforced(rules).some(hasRule) || stopsOf(rules, call, atMs).length > 0;
+}
+
+/** The enforced limits by `policy/limit`. */
+export function limitsOf({ policies }: Rules): Map<string, Limit> {
+  return new Map(
+    Object.entries(policies).flatMap(([policy, spec]) =>
+      (spec.limits ?? [])
+        .filter((limit) => selects(spec) && (limit.mode ?? spec.mode) !== 'Shadow')
+        .map((limit) => [`${policy}/${limit.name}`, limit] as const),
+    ),
+  );
+}
+
+/** docs/reference/policy.md#custom-keys. Undefined if the call has none. */
+function partOf(call: Call, part: string): string | undefined {
+  const labels = Object.entries({ ...POD_LABELS, ...NAMESPACE_LABELS }).map(([name, value]) => [
+    `label:${name}`,
+    value,
+  ]);
+  const own = { upstream: UPSTREAMS[call.via], 'tag:project': call.tag, 'claim:group': call.claim };
+  return { ...call, ...Object.fromEntries(labels), ...own }[part];
+}
+
+function hasValue(call: Call, part: string, globs: string[]): boolean {
+  const value = partOf(call, part);
+  return value === undefined ? globs.includes('unknown') : names(globs, value);
+}
+
+/** docs/reference/policy.md#overrides: the limit with the amount that this call's key has at that time. */
+function asOverridden(limit: Limit, call: Call, atMs: number): Limit {
+  const override = limit.overrides?.find(
+    ({ key, until }) =>
+      (until === undefined || START_MS + atMs < Date.parse(until)) &&
+      Object.entries(key).every(([part, glob]) => hasValue(call, part, [glob])),
+  );
+  if (override === undefined) return limit;
+  const amount = Number(override.limit);
+  if (limit.max !== undefined) return { ...limit, max: amount };
+  if (limit.budget !== undefined) return { ...limit, budget: { ...limit.budget, limit: amount } };
+  const rates = (limit.rates ?? []).map(({ burst, ...rate }) => {
+    const scaled = Math.floor((Number(burst ?? rate.limit) * amount) / Number(rate.limit));
+    return { ...rate, limit: amount, burst: amount === 0 ? 0 : Math.max(1, scaled) };
+  });
+  return { ...limit, rates };
+}
+
+export const amountOf = ({ max, budget, rates }: Limit): number =>
+  Number(max ?? budget?.limit ?? rates?.[0]?.limit);
+
+/** The limit as it applies to this call at two times, the smaller first. At most one override of a limit expires. */
+export function between(limit: Limit, call: Call, fromMs: number, toMs: number): [Limit, Limit] {
+  const [first, last] = [asOverridden(limit, call, fromMs), asOverridden(limit, call, toMs)];
+  return amountOf(first) <= amountOf(last) ? [first, last] : [last, first];
+}
+
+export function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | undefined): boolean {
+  const values = {
+    agents: call.agent,
+    upstreams: UPSTREAMS[call.via],
+    kinds: use ? 'Tool' : 'LLM',
+    tools: use?.tool ?? '',
+  };
+  return (
+    Object.entries(values).every(([field, value]) => names(match[field as 'tools'] ?? ['*'], value)) &&
+    (match.when !== FROM_ANN || call.user === 'ann') &&
+    (match.when !== NOT_FOR_RED || call.tag !== 'red') &&
+    Object.entries(match.keys ?? {}).every(([part, globs]) => hasValue(call, part, globs)) &&
+    (unit !== 'ToolCalls' || use !== undefined)
+  );
+}
+
+/** docs/reference/policy.md#keys: a verified user has a key and sessions of their own. */
+export function keyOf({ per = [] }: Limit, call: Call): string {
+  const isOwn = call.claim !== undefined && (per.includes('user') || per.includes('session'));
+  return [...per.map((part) => partOf(call, part)), isOwn && call.user].join();
+}
