@@ -1,6 +1,6 @@
 // Records stops, approvals and changes of budgets as Kubernetes events of their namespace.
 //
-// Many people may read events. So they name no user, no session and no argument of a call.
+// Many people may read events. So they name no user, session, claim or tag, and no argument of a call.
 
 import type { AdminEvent } from '../../../admin/admin-event.ts';
 import type { Approval } from '../../../core/approvals/approval.ts';
@@ -13,7 +13,7 @@ import { describeAmount } from '../../../core/page/sentences.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { targetInWords } from '../../../core/stops/target-words.ts';
 import { toPrintable } from '../../../runtime/printable.ts';
-import type { Events, EventText } from '../api/events.ts';
+import { type Events, type EventText, isPersonal } from '../api/events.ts';
 
 /** `namespace` is undefined for what concerns several. */
 type PlacedEvent = EventText & { readonly namespace: string | undefined };
@@ -79,14 +79,11 @@ function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' 
   return { namespace: namespaceOfBucket(action.bucket), type: 'Normal', reason, message };
 }
 
-/** Claims and tags may name people too. A stop has them in its part `key`. */
-const PERSONAL = /^(?:user|session)$|(?:^|,)(?:claim|tag):/;
-
 function withoutPeople(parts: Readonly<Record<string, string | undefined>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(parts).map(([part, value = '']) => [
       part,
-      PERSONAL.test(part === 'key' ? value : part) ? '(hidden)' : value,
+      isPersonal(part === 'key' ? value : part) ? '(hidden)' : value,
     ]),
   );
 }

@@ -18,6 +18,11 @@ export type EventText = {
   readonly message: string;
 };
 
+/** Whether a part of a key, or one in a stop's `key`, may name a person. Events, which many read, omit it. */
+export function isPersonal(part: string): boolean {
+  return /^(?:user|session)$|(?:^|,)(?:claim|tag):/.test(part);
+}
+
 /** An identical event is not repeated within this time. */
 const DEDUPLICATE_MS = 600_000;
 

@@ -1,10 +1,9 @@
 // Records a Kubernetes event on a policy when a share of one of its budgets is lost with a sidecar.
 
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
-import { valuesOf } from '../../../core/budgets/budget-search.ts';
 import { type BudgetLoss, describeLoss } from '../../../core/notices/write-off-notices.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
-import type { Events } from '../api/events.ts';
+import { type Events, isPersonal } from '../api/events.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 
 /** Does nothing if the policy has been deleted. */
@@ -13,14 +12,11 @@ export function recordWriteOff(
   policies: readonly Pick<PolicyResource, 'kind' | 'namespace' | 'name' | 'uid'>[],
   loss: BudgetLoss,
 ): void {
-  const { bucket } = loss.writeOffs[0].act;
-  const rule = partsOfRule(bucket.ruleId);
+  const rule = partsOfRule(loss.writeOffs[0].act.bucket.ruleId);
   const policy = policies.find(({ namespace, name }) => namespace === rule.namespace && name === rule.policy);
   if (policy === undefined) return;
   const { kind, namespace = '', name, uid } = policy;
-  // Many people may read events, so they name no user and no session.
-  const { user, session } = valuesOf(rule.per, bucket.key);
-  const mayNameKey = user === undefined && session === undefined;
+  const mayNameKey = !rule.per.some(isPersonal);
   const { cause, wayOut } = describeLoss(loss, (words) => `kubectl flyball ${words}`, mayNameKey);
   events.record(
     { apiVersion: API_VERSION, kind, namespace, name, uid },

@@ -135,6 +135,8 @@ it('the policy gets a Kubernetes event with the command', () => {
 
 it.each([
   ['a user', [lostShare('USD/user', 'ann')], '$1.25'],
+  ['a claim', [lostShare('USD/claim:email', 'ann')], '$1.25'],
+  ['a tag', [lostShare('USD/tag:customer', 'ann')], '$1.25'],
   ['several keys', [lostShare('USD/agent', 'ann'), lostShare('USD/agent', 'ben')], '$2.50'],
 ])('the one event about %s names no key, and points to the history', (_, shares, amount) => {
   const messages = eventsOf(shares).map(([, { message }]) => message);
