@@ -1,6 +1,6 @@
 // Replays the calls of decision logs under other policies. Memory is bounded, whatever the size of the logs.
 
-import { CALL_KINDS, type Call, type CustomValues, UNKNOWN } from '../../core/call/call.ts';
+import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
 import { toAmount } from '../../core/call/cost.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { hashString } from '../../core/common/hash-string.ts';
@@ -70,8 +70,6 @@ export async function replayLogs(
     fromModels: 0,
     priceGuessed: 0,
   };
-  const parts = options.policies.flatMap(({ customParts = [] }) => customParts);
-  const missing = parts.length === 0 ? undefined : Object.fromEntries(parts.map((part) => [part, UNKNOWN]));
   let player: Player | undefined;
   const order = new ArrivalOrder((arrival) => {
     player ??= new Player(options, counts, arrival);
@@ -90,7 +88,7 @@ export async function replayLogs(
     else if (line.event === 'settle') ended(line, atMs);
     else if (!CALL_KINDS.includes(line.kind)) broken();
     else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;
-    else order.allowed(line.id, toCall(line, missing), atMs, toAmount(line.heldMs + line.askedMs, 0));
+    else order.allowed(line.id, toCall(line), atMs, toAmount(line.heldMs + line.askedMs, 0));
   }
   order.finish();
   return player?.finish();
@@ -151,8 +149,7 @@ class Player {
   }
 }
 
-/** `missing`: UNKNOWN for each custom part of the policies, since the log may have been written under others. */
-function toCall(line: DecisionLine, missing: CustomValues | undefined): Call {
+function toCall(line: DecisionLine): Call {
   const { kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod } = line;
   // The log does not record whether an HTTP tool call was an MCP call, so the call gets the names of both kinds.
   const server = kind === 'HTTP' ? upstream : undefined;
@@ -167,7 +164,7 @@ function toCall(line: DecisionLine, missing: CustomValues | undefined): Call {
     model,
     upstream,
     pod,
-    keys: missing && { ...missing, ...line.keys },
+    keys: line.keys,
     agentListed: true,
     toolNames: tool === UNKNOWN ? [] : namesOfTool(tool, server),
     pathTool: tool === UNKNOWN || server === undefined ? undefined : UNKNOWN,

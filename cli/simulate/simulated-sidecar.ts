@@ -120,7 +120,8 @@ export class SimulatedSidecar {
   }
 
   /** A call arrives now. `decided` is called once, now or when time has moved on. */
-  offer(given: SimulatedCall, caller: Caller, decided: (outcome: SimulatedOutcome) => void): void {
+  offer({ call, use }: SimulatedCall, caller: Caller, decided: (outcome: SimulatedOutcome) => void): void {
+    const given = { call: this.#plan.withKeys(call), use };
     this.#topUp();
     const attempt: Attempt = {
       given,

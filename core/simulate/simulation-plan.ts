@@ -1,6 +1,6 @@
 // Policies as a simulation enforces them: without mode Shadow, and without rules that need data that a log lacks.
 
-import type { Call } from '../call/call.ts';
+import { type Call, type CustomValues, UNKNOWN } from '../call/call.ts';
 import { denyRestricted } from '../decide/deny.ts';
 import { SessionBounds } from '../decide/session-bounds.ts';
 import type { Denial } from '../denial/denial.ts';
@@ -70,6 +70,7 @@ export class SimulationPlan {
   /** The limits, in the form that a decider takes. */
   readonly limits: PolicySet;
   readonly #bans: readonly Bans[];
+  readonly #missing: CustomValues | undefined;
 
   /** With `reach` `process`, a policy also applies outside its namespace. */
   constructor(policies: readonly Policy[], reach: Reach) {
@@ -87,9 +88,16 @@ export class SimulationPlan {
       };
     });
     this.limits = { revision: 1, rules: plans.flatMap(({ rules }) => rules), tools: [] };
+    const parts = policies.flatMap(({ customParts = [] }) => customParts);
+    this.#missing = parts.length === 0 ? undefined : Object.fromEntries(parts.map((part) => [part, UNKNOWN]));
     this.#bans = plans.filter(
       ({ stops, sessions, restrictions }) => stops.length + restrictions.length + sessions.length > 0,
     );
+  }
+
+  /** The call with a value for each custom part of these policies, as a sidecar gives it. */
+  withKeys(call: Call): Call {
+    return this.#missing === undefined ? call : { ...call, keys: { ...this.#missing, ...call.keys } };
   }
 
   /** Records the arrival of a call. Returns its denial if it is denied before limits are checked. */

@@ -36,6 +36,10 @@ describe('a runaway agent', () => {
       'is never slowed or stopped: it costs $4,320.00 in 30 days',
     ],
     [
+      budget('limit: "1", period: Total', `, match: {when: 'call.keys["label:team"] == "sales"'}`),
+      'is never slowed or stopped: it costs $4,320.00 in 30 days',
+    ],
+    [
       '{name: r, unit: Requests, rates: [{limit: 1, window: 630s}]}',
       'is slowed but never stopped: it costs $4,115.00 in 30 days',
     ],
