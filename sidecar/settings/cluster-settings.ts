@@ -31,6 +31,8 @@ type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly userKeys: UserKeys | undefined;
   /** It wins. It is a value of its own, because earlier versions would refuse all settings for a URL in `userKeys`. */
   readonly userKeysUrl: URL | undefined;
+  /** Equal for equal settings about users. */
+  readonly userText: string;
 };
 
 /**
@@ -53,6 +55,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
     );
   return {
     ...read.settings,
+    userText: JSON.stringify([...given].filter(([name]) => name.startsWith('user'))),
     prices: table === undefined ? undefined : parsePrices(table, 'in sidecar.prices'),
     userKeys: keys === undefined ? undefined : parseUserKeys(keys, 'in sidecar.userKeys'),
     userKeysUrl:

@@ -28,13 +28,15 @@ export async function openSettings(
   const ownTokens = await openUserTokens(own, tokenContext());
   if (control === undefined) return { prices, userTokens: ownTokens };
   const { parseClusterSettings, toClusterTokens } = await import('./cluster-settings.ts');
-  let tokens = ownTokens;
+  let [tokens, userText] = [ownTokens, ''];
   control.prices.onChange((update) => takeSent({ update }));
   control.sent.onChange((text) => {
     const cluster = parseClusterSettings(text);
     context.requirePolicy(cluster.withoutPolicy === 'deny');
     takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
-    if (own.userKeys !== undefined) return;
+    // A new verifier would have no keys while the identity provider fails.
+    if (own.userKeys !== undefined || cluster.userText === userText) return;
+    userText = cluster.userText;
     fetching.abort();
     fetching = new AbortController();
     tokens = toClusterTokens(cluster, tokenContext()) ?? ownTokens;

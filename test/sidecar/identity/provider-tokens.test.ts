@@ -3,9 +3,12 @@
 import { generateKeyPairSync } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { createLifecycle } from '../../../runtime/lifecycle.ts';
 import type { LogFields } from '../../../runtime/log.ts';
 import { ProviderTokens } from '../../../sidecar/identity/provider-tokens.ts';
 import { ownKeysUrl } from '../../../sidecar/identity/user-keys.ts';
+import { openSettings } from '../../../sidecar/settings/open-settings.ts';
+import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -135,4 +138,22 @@ it('a sidecar takes the URL from its flag, or from the control plane, where it w
       await statusOf(second, 'agents'),
     ]).toEqual([200, 401, 401]);
   }
+});
+
+it('the last keys outlast a change of other settings of the control plane, but not of the audience', async () => {
+  const provider = await startProvider(publishing(first.jwk));
+  const clock = createFakeClock();
+  const context = { clock, lifecycle: createLifecycle(clock), requirePolicy: () => undefined };
+  onTestFinished(async () => void (await context.lifecycle.stop(5_000)));
+  const control = { sent: new SentSettings(undefined, SILENT), prices: { onChange: () => undefined } };
+  const { userTokens } = await openSettings(defaultSettings(), { log: SILENT }, control, context);
+  const token = await first.sign({ aud: 'agents' });
+  const checkUnder = async (more: object) => {
+    control.sent.take([JSON.stringify({ userKeysUrl: provider.url, userAudience: 'agents', ...more })]);
+    return (await userTokens.check(token)).kind;
+  };
+  expect(await checkUnder({})).toBe('verified');
+  provider.answer = (response) => response.writeHead(503).end();
+  expect(await checkUnder({ withoutPolicy: 'deny' })).toBe('verified');
+  expect(await checkUnder({ userAudience: 'mail' })).toBe('refused');
 });
