@@ -6,6 +6,7 @@ import { valuesOf } from '../budgets/budget-search.ts';
 import type { Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
+import { coversKeys } from '../stops/key-globs.ts';
 import { activeAt, type StopAction } from '../stops/stop-action.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
@@ -114,8 +115,8 @@ function groupOfStop({ by, target, untilMs, reason }: Stop): string {
 }
 
 /**
- * Whether a stop blocks this agent. A stop of a user, session or runaway does if it denied the agent's last call. A
- * stop of a tool never does.
+ * Whether a stop blocks this agent. A stop of a user, session, key or runaway does if it denied the agent's last call.
+ * A stop of a tool never does.
  */
 function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
   const { target } = stop;
@@ -127,6 +128,7 @@ function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs 
   return (
     matchesGlob(target.user ?? '*', last.user) &&
     matchesGlob(target.session ?? '*', last.session) &&
+    coversKeys(target, last.keys) &&
     last.detail.includes(stop.reason)
   );
 }

@@ -17,20 +17,9 @@ export function parseKeyGlobs(key: string): KeyGlob[] | undefined {
   return globs.length === pairs.length ? globs : undefined;
 }
 
-const PARSED = new WeakMap<StopTarget, readonly KeyGlob[]>();
-
-/** None if the target has no `key`. Each target is parsed once. */
-export function keyGlobsOf(target: StopTarget): readonly KeyGlob[] {
-  if (target.key === undefined) return [];
-  const globs = PARSED.get(target) ?? parseKeyGlobs(target.key) ?? [];
-  PARSED.set(target, globs);
-  return globs;
-}
-
 /** A call that began before anything named a part lacks it, and no glob matches that. */
-export function coversKeys(target: StopTarget, keys: CustomValues | undefined): boolean {
-  return keyGlobsOf(target).every(([part, glob]) => {
-    const value = keys?.[part];
-    return value !== undefined && matchesValue(glob, value);
-  });
+export function coversKeys({ key }: StopTarget, keys: CustomValues | undefined): boolean {
+  const matches = ([part, glob]: KeyGlob): boolean =>
+    keys?.[part] !== undefined && matchesValue(glob, keys[part]);
+  return key === undefined || parseKeyGlobs(key)?.every(matches) === true;
 }

@@ -36,14 +36,14 @@ function reaches(target: StopTarget, call: Call): boolean {
 }
 
 function covers(target: StopTarget, call: Call): boolean {
-  const { namespace, agent, user, session, tool, key } = target;
+  const { namespace, agent, user, session, tool } = target;
   return (
     (namespace === undefined || matchesGlob(namespace, call.tenant)) &&
     (agent === undefined || matchesAgent([agent], call)) &&
     (user === undefined || matchesGlob(user, call.user)) &&
     (session === undefined || matchesGlob(session, call.session)) &&
     (tool === undefined || matchesTool([tool], call.toolNames)) &&
-    (key === undefined || coversKeys(target, call.keys))
+    coversKeys(target, call.keys)
   );
 }
 

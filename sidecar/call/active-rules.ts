@@ -9,7 +9,7 @@ import type { PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
-import { keyGlobsOf } from '../../core/stops/key-globs.ts';
+import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
 import { denyStopped, findStop } from '../../core/stops/stop.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -170,7 +170,9 @@ export class ActiveRules {
       ...this.#bySource.values(),
       this.#needsPolicy && isUnselected ? [UNSELECTED] : [],
     ].flat();
-    const ofStops = this.stops.flatMap(({ target }) => keyGlobsOf(target).map(([part]) => part));
+    const ofStops = this.stops
+      .flatMap(({ target }) => parseKeyGlobs(target.key ?? '') ?? [])
+      .map(([part]) => part);
     this.#readKeys = createKeyReader([...(custom?.parts ?? []), ...ofStops], custom?.labels);
     const read = [
       tools,

@@ -175,6 +175,17 @@ describe('nobody is blocked', () => {
     expect([blocked, headline.blocked, scene.stateOf('a', 'x')]).toEqual([[], 0, 'running']);
   });
 
+  it('by the stop of another key than its call had', () => {
+    const { blocked } = look({
+      ...denied({ reason: 'STOPPED', keys: { 'label:team': 'sales' } }),
+      stops: ['sales', 'legal'].map((team) => stopOf({ key: `label:team=${team}` }, { reason: '' })),
+    });
+    expect(Object.fromEntries(blocked.map(({ target, count }) => [target, count]))).toEqual({
+      'key label:team=sales': 1,
+      'key label:team=legal': 0,
+    });
+  });
+
   it('by the stop of a tool, which can be lifted all the same', () => {
     const { blocked, headline } = look({
       ...denied({ reason: 'STOPPED' }),
