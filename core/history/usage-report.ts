@@ -1,6 +1,7 @@
 // Groups history rows into the report that a user requested.
 
 import type { CustomPart } from '../call/call.ts';
+import { isCustomPart } from '../call/custom-parts.ts';
 import { columnOf, valueIn } from './custom-columns.ts';
 import { type Dimension, sumAmounts, type UsageAmounts } from './hour-sum.ts';
 import { type NamedSpan, spanAt, TIME_STEPS, type TimeStep } from './time-span.ts';
@@ -18,13 +19,13 @@ export function toHistoryGroups(groups: readonly ReportGroup[]): HistoryQuery['b
 
 /** The dimension that holds the values of this group. */
 export function dimensionOf(group: Dimension | CustomPart): Dimension {
-  return isCustom(group) ? columnOf(group) : group;
+  return isCustomPart(group) ? columnOf(group) : group;
 }
 
 /** The value of a row that was grouped by `dimensionOf(group)`. Several rows may have the same one. */
 export function valueOfGroup(row: HistoryRow, group: Dimension | CustomPart): string {
   const text = row[dimensionOf(group)] ?? '';
-  return isCustom(group) ? valueIn(text, group) : text;
+  return isCustomPart(group) ? valueIn(text, group) : text;
 }
 
 /** The report's rows, sorted by time, then by spend descending, then by name. */
@@ -64,10 +65,6 @@ function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => str
     if (span === undefined || wallMs >= span.toMs) span = spanAt(step, { wallMs, timeZone });
     return span.label;
   };
-}
-
-function isCustom(group: ReportGroup): group is CustomPart {
-  return group.includes(':');
 }
 
 function isTimeStep(group: ReportGroup | undefined): group is TimeStep {

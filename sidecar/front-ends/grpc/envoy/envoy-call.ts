@@ -37,7 +37,7 @@ export type EnvoyCall = {
 
 type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
 
-const NAME_KEYS = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+const NAME_KEYS: readonly string[] = ['agent', 'user', 'session', 'tool', 'model', 'upstream'];
 
 /** An entry `tag:NAME` has the value of that tag. */
 const TAG = 'tag:';
@@ -58,8 +58,8 @@ const HIT_UNITS = [
 type Hits = Partial<Record<(typeof HIT_UNITS)[number], number>>;
 
 type DescribedCall = {
-  readonly names: Partial<Record<(typeof NAME_KEYS)[number], string>>;
-  readonly tags: Map<string, string>;
+  /** By the keys of their entries: NAME_KEYS and tags. */
+  readonly names: Record<string, string>;
   readonly hits: Hits;
 };
 
@@ -132,13 +132,10 @@ function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefi
 }
 
 /** A cost of 0 would pass a limit that is used up. So each amount reserves at least 1, which `use` then refunds. */
-function toCallMessage({ names, tags, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
-  const message = create(CallSchema, {
-    ...names,
-    tags: Object.fromEntries(tags),
-    kind: CallKind.HTTP,
-    estimated: true,
-  });
+function toCallMessage({ names, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
+  const message = create(CallSchema, { ...names, kind: CallKind.HTTP, estimated: true });
+  for (const [key, value] of Object.entries(names))
+    if (key.startsWith(TAG)) message.tags[key.slice(TAG.length)] = value;
   if (names.tool !== undefined) message.kind = CallKind.TOOL;
   else if (names.model !== undefined || usage !== undefined) message.kind = CallKind.LLM;
   message.model ||= UNKNOWN;
@@ -172,11 +169,10 @@ function withRequests(one: CallCost, requests: number): CallCost {
  * the same hits with each of them. What is wrong is added to `problems`.
  */
 function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
-  const described: DescribedCall = { names: {}, tags: new Map(), hits: {} };
+  const described: DescribedCall = { names: {}, hits: {} };
   if (request.descriptors.length === 0) problems.add('descriptors', 'is empty; send at least one');
   for (const descriptor of request.descriptors) {
     addNames(described.names, descriptor, problems);
-    addTags(described.tags, descriptor, problems);
     const given = descriptor.entries.find(({ key }) => key === 'unit')?.value ?? 'requests';
     const unit = HIT_UNITS.find((each) => each === given);
     const amount = problems.amount('hits_addend', hitsOf(descriptor, request)) ?? 0;
@@ -186,23 +182,13 @@ function readDescriptors(request: RateLimitRequest, problems: FieldProblems): De
   return described;
 }
 
-const TWO_VALUES = 'has two values; a request describes one call';
-
 function addNames(names: DescribedCall['names'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
   for (const { key, value } of entries) {
-    const name = NAME_KEYS.find((each) => each === key);
-    if (name === undefined || value === '') continue;
-    if ((names[name] ?? value) !== value) problems.add(name, TWO_VALUES);
-    names[name] = value;
-  }
-}
-
-function addTags(tags: DescribedCall['tags'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
-  for (const { key, value } of entries) {
-    if (!key.startsWith(TAG) || value === '') continue;
-    const name = key.slice(TAG.length);
-    if ((tags.get(name) ?? value) !== value) problems.add('a tag', TWO_VALUES);
-    tags.set(name, value);
+    // The name of a tag is the caller's text, which no problem quotes.
+    const field = key.startsWith(TAG) ? 'a tag' : NAME_KEYS.find((each) => each === key);
+    if (field === undefined || value === '') continue;
+    if ((names[key] ?? value) !== value) problems.add(field, 'has two values; a request describes one call');
+    names[key] = value;
   }
 }
 
