@@ -71,7 +71,11 @@ function toAlert(notice: Notice, parts: AlertmanagerParts): object {
   const all = { ...labels, alertname: kind, severity: NOTICE_KINDS[kind], source: parts.source };
   return {
     labels: Object.fromEntries(
-      Object.entries(all).map(([name, value]) => [name, toPrintable(value, MAX_LABEL)]),
+      // Older Alertmanagers reject an alert with a label name such as `label:team`.
+      Object.entries(all).map(([name, value]) => [
+        name.replaceAll(/\W/g, '_'),
+        toPrintable(value, MAX_LABEL),
+      ]),
     ),
     annotations: {
       summary: toPrintable(cause, MAX_TEXT),

@@ -86,6 +86,25 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
   expect(JSON.stringify([alerts, slack.attempts, metrics])).not.toContain('canary');
 });
 
+it('Alertmanager accepts the notice of a budget per custom parts, with the amount of the key', async () => {
+  const alertmanager = await startAlertmanager();
+  const per = 'per: ["tag:cost-center", "label:example.com/team"]';
+  const overrides = 'overrides: [{key: {"tag:cost-center": lab}, limit: 1}]';
+  const governed = await start({
+    policies: policyOf([
+      `{name: all, unit: Requests, ${per}, budget: {limit: 9, period: Total}, ${overrides}}`,
+    ]),
+    settings: { noticeAlertmanager: new Secret([alertmanager.url]) },
+  });
+  const headers = { authorization: 'Bearer any', 'flyball-tag-cost-center': 'lab' };
+  for (const status of [200, 429])
+    expect((await askChat(governed, chatBody({}), headers)).status).toBe(status);
+
+  const [alert] = await alertmanager.firing('FlyballBudgetUsedUp');
+  expect(alert?.labels).toMatchObject({ tag_cost_center: 'lab', label_example_com_team: 'unknown' });
+  expect(alert?.annotations.summary).toContain('1 request of 1 request');
+});
+
 it('a runaway is one notice when it is slowed, and one when it is stopped', async () => {
   const slack = await startSlack();
   const governed = await start({
