@@ -101,7 +101,9 @@ export class AdaptiveLimits {
     if (watches === undefined || known !== undefined) return known;
     const target = targetOf(rule, upstream);
     if (target === undefined || watches.size >= MAX_UPSTREAMS || hasWildcard(upstream)) return undefined;
-    const watch = new TargetWatch(rule, upstream, target, nowMs);
+    // `rule` has the amount of one caller's key.
+    const written = this.#written.rules.find(({ id }) => id === rule.id) ?? rule;
+    const watch = new TargetWatch(written, upstream, target, nowMs);
     watches.set(upstream, watch);
     return watch;
   }

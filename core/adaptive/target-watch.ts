@@ -1,5 +1,6 @@
 // Watches one upstream of one limit: measures its health, and derives the rules that shrink or pause its calls.
 
+import { smallestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL, type Priorities, WEIGHTS, weightUnder } from '../policy/priority.ts';
@@ -111,9 +112,9 @@ export class TargetWatch {
   }
 
   get #bounds(): PaceBounds {
-    const { unit, quota, shape, shared, per, adaptive } = this.rule;
+    const { unit, quota, shape, shared, per, adaptive } = smallestOf(this.rule);
     const isAtOnce = unit === 'Concurrency';
-    const isOneKey = per.every((part) => part === 'upstream' || part === 'pod');
+    const isOneKey = !this.rule.overrides && per.every((part) => part === 'upstream' || part === 'pod');
     return {
       isAtOnce,
       written: isAtOnce ? quota : (1_000 * quota) / shape.windowMs / this.#unitsPerCall,

@@ -53,6 +53,11 @@ export function largestOf(rule: LimitRule): LimitRule {
   );
 }
 
+/** The variant with the lowest amount above 0. */
+export function smallestOf(rule: LimitRule): LimitRule {
+  return rule.overrides?.[overflowOverrideOf(rule)]?.rule ?? rule;
+}
+
 /** The rule without the overrides that have expired by `wallMs`. */
 export function unexpiredAt(rule: LimitRule, wallMs: number): LimitRule {
   if (rule.overrides === undefined) return rule;

@@ -6,7 +6,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { AdaptiveTarget } from '../../../core/policy/policy.ts';
 import { createDecider } from '../decide/obedient-callers.ts';
-import { costOf, createCall, createRule } from '../sample-rules.ts';
+import { costOf, createCall, createRule, withOverrides } from '../sample-rules.ts';
 
 const COST = costOf({ Requests: 1, TotalTokens: 20 });
 const SHAPE = { capacity: 2_000, limit: 2_000, windowMs: 1_000 };
@@ -56,8 +56,8 @@ class Process {
   }
 
   /** Five calls fail, and a second passes. True if other rules hold then. */
-  fail(): boolean {
-    for (let i = 0; i < 5; i++) this.send()?.end('failed', undefined, this.nowMs);
+  fail(given?: Partial<Call>): boolean {
+    for (let i = 0; i < 5; i++) this.send(given)?.end('failed', undefined, this.nowMs);
     this.nowMs += 1_000;
     return this.limits.step(this.nowMs);
   }
@@ -101,6 +101,23 @@ describe('trouble', () => {
     expect([process.fail(), process.limits.step(1_100)]).toEqual([true, false]);
     expect(process.enforced).toEqual(['plain 2000', 'limit 2000', 'limit:shrunk 100']);
     expect(reported).toEqual([['openai', 'failing']]);
+  });
+
+  it.each([
+    ['the first caller has more', 'user', 2_000, 'ann', 200_000],
+    ['the first caller has the written amount', 'user', 200_000, 'bob', 2_000],
+    ['the written amount is 0', 'user', 0, 'ann', 2_000],
+    ['the upstream has less', 'upstream', 200_000, 'openai', 2_000],
+  ] as const)('shrinks a limit with overrides by its lowest amount if %s', (_, part, quota, value, amount) => {
+    const shape = { ...SHAPE, capacity: quota, limit: quota };
+    const rule = withOverrides({ ...adapting(), per: [part], shape, quota }, [{ [part]: value }, amount]);
+    const [process, edited] = [new Process(rule), new Process(rule)];
+    edited.send({ user: 'ann' })?.end('failed', undefined, 0);
+    edited.apply(rule);
+    for (const each of [process, edited]) {
+      each.fail({ user: 'ann' });
+      expect(each.enforced?.at(-1)).toBe('limit:shrunk 100');
+    }
   });
 
   it.each([
