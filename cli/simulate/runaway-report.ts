@@ -160,6 +160,9 @@ function notesOf({ policies, runaway, guessedFrom, courses }: PlayedRunaway): st
           'Not one of its calls is allowed. A smaller call or another model may be: try --input-tokens or --model.',
         ]
       : []),
+    ...(policies.some(({ customParts }) => customParts)
+      ? ['It has no labels, claims or tags: for limits and overrides, each is `unknown`.']
+      : []),
     ...shadowNotes(policies),
     ...(isStrict
       ? ['It sets no `max_tokens`: under `Strict` each call sets aside the most that its model writes.']

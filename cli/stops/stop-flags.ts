@@ -81,13 +81,12 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readon
 
 /** Sorted, so that the order of the flags makes no other stop. */
 function readKey(globs: Iterable<readonly [string, string]> = []): string {
-  const key = Array.from(globs, (pair) => pair.join('='))
-    .sort()
-    .join();
+  const given = Array.from(globs, (pair) => pair.join('='));
+  const key = given.toSorted().join();
   if (parseKeyGlobs(key) === undefined || key.length > MAX_ID_LENGTH)
     throw new Problem(
       'INVALID',
-      `--key "${key}" is not valid: write label:NAME=GLOB, claim:NAME=GLOB or, in lower case, tag:NAME=GLOB, with at most ${MAX_ID_LENGTH} characters in all`,
+      `--key "${given}" is not valid: write label:NAME=GLOB, claim:NAME=GLOB or, in lower case, tag:NAME=GLOB, with ? for a comma in GLOB and at most ${MAX_ID_LENGTH} characters in all`,
     );
   return key;
 }

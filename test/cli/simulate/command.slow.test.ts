@@ -38,6 +38,12 @@ describe('flyball simulate', () => {
     expect(JSON.parse(json.out).agent.priceGuessed).toBe(true);
   });
 
+  it('says that a runaway has no custom keys if a policy names some', async () => {
+    const policy = POLICY.replace('unit:', 'match: {keys: {"label:team": [sales]}}, unit:');
+    const { out } = await flyball(['simulate', fileOf(policy, 'p.yaml'), '--runaway', '--call-time', '1h']);
+    expect(out).toContain('It has no labels, claims or tags');
+  });
+
   it('prints the agent that it invents, and null for what never happens', async () => {
     const { code, out } = await flyball([
       'simulate',

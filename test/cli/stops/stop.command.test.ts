@@ -69,6 +69,9 @@ it('a stop of a key holds for its calls alone, although no policy names it', asy
     code: 2,
     err: expect.stringContaining('write label:NAME=GLOB'),
   });
+  expect((await type('stop', '--key', 'tag:job=a,b=c')).err).toMatch(
+    /"tag:job=a,b=c" is not valid.* \? for a comma/,
+  );
   const { out } = await type('stop', '--key', 'tag:job=eval-*', '--key', 'label:team=research');
   expect(out).toContain("flyball resume --key 'label:team=research,tag:job=eval-*'");
   await serving.said('is stopped by');
