@@ -1,5 +1,8 @@
 // The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
 // They wait outside the decider, so they hold no slot, share or place in a queue.
+//
+// Invariant: a group has at most one lookup at a time. Two would carry the same claim, and the keeper would give both
+// the same approval.
 
 import { randomUUID } from 'node:crypto';
 import { type ApprovalService, subjectOf } from '../../../admin/approval-keeper.ts';
@@ -87,11 +90,13 @@ export class ParkedCalls {
     group.isConsulting = false;
     if (verdict?.kind === 'open') this.#announce(question, verdict.id);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
-    if (verdict?.kind === 'yes' && !isRaised) {
-      this.#handOver(group, verdict);
-      // The other calls have no verdict yet, and wait for one even beyond their deadlines.
-      if (calls.size > 0) return this.#consult(subject, group);
-    } else notifyAll(group, verdict);
+    const isClaimed = verdict?.kind === 'yes' && !isRaised;
+    if (isClaimed) this.#handOver(group, verdict);
+    else notifyAll(group, verdict);
+    // A verdict may have led to an equal call being parked, which has started the next lookup.
+    if (group.isConsulting) return;
+    // The other calls have no verdict yet, and wait for one even beyond their deadlines.
+    if (isClaimed && calls.size > 0) return this.#consult(subject, group);
     // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);

@@ -111,6 +111,62 @@ it('two equal calls of one request pass after two approvals, and ask nothing mea
   expect(results).toEqual(['allowed']);
 });
 
+/** A gate at which a batch of `count` equal calls got `approvals`, too few, and was denied. */
+async function afterDeniedBatch(call: Call, count: number, approvals: number) {
+  const gate = startGate(PAYMENTS);
+  const batch = Array(count).fill({ ...requestOf(call), ...MCP_HOLD, ...REPEATABLE });
+  const kinds: string[] = [];
+  const sendBatch = () => gate.submit(batch, ({ kind }) => kinds.push(kind));
+  sendBatch();
+  for (let given = 0; given < approvals; given += 1) {
+    await gate.pass(1);
+    await gate.approve();
+  }
+  await gate.pass(15);
+  expect(kinds.splice(0)).toEqual(['denied']);
+  return { ...gate, kinds, sendBatch };
+}
+
+it.each([
+  [3, 2],
+  [4, 2],
+  [5, 4],
+])('the retry of %i equal calls with %i approvals waits for each missing one', async (count, approvals) => {
+  const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
+  sendBatch();
+  for (let given = approvals; given < count; given += 1) {
+    await pass(1);
+    expect(kinds).toEqual([]);
+    await approve();
+  }
+  await pass(1);
+  expect(kinds).toEqual(['allowed']);
+});
+
+it('three equal tool calls of an answer do not pass with two approvals', async () => {
+  const call = fromModel('pay');
+  const { context, pass } = await afterDeniedBatch(call, 3, 2);
+  const { connection } = REPEATABLE.toRepeatable();
+  const calls = [0, 1, 2].map((index) => ({ part: {}, names: call.toolNames, args: {}, index }));
+  const decided = vi.fn();
+  new ToolDecisions(context, { call, hold: MCP_HOLD, connection }).decide(calls, decided);
+  await pass(16);
+  expect(decided.mock.calls).toMatchObject([
+    [[undefined, undefined, { denial: { reason: 'APPROVAL_PENDING' } }]],
+  ]);
+});
+
+it('an equal call of another request does not get an approval that a batch has taken', async () => {
+  const { submit, send, pass, results } = await afterDeniedBatch(arriving('pay'), 3, 2);
+  const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
+  const allowed: number[] = [];
+  submit([request, request], (result) => allowed.push(result.kind === 'allowed' ? 2 : 0));
+  send(MCP_HOLD);
+  await pass(16);
+  const single = results.filter(([result]) => result === 'allowed').length;
+  expect([allowed, single]).toEqual([[0], 1]);
+});
+
 function budgetOf(name: string, period: string, action: string) {
   return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
 }
