@@ -4,12 +4,12 @@ import type { Slot } from '../bucket/bucket-shape.ts';
 import { type Call, type CallKind, type CustomPart, UNKNOWN, UNREADABLE_MODEL } from '../call/call.ts';
 import { keyOf } from '../key/key.ts';
 import type { KeyTable } from '../key/key-table.ts';
-import { matchesValue, ruleFor } from '../key/overrides.ts';
+import { ruleFor } from '../key/overrides.ts';
 import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Match } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
-import { matchesAgent, matchesAny } from '../policy/value/glob.ts';
+import { matchesAgent, matchesAny, matchesValue } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
 import {

@@ -4,13 +4,8 @@
 
 import { UNKNOWN } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { matchesGlob } from '../policy/value/glob.ts';
+import { matchesValue } from '../policy/value/glob.ts';
 import type { BucketAddress } from './key-name.ts';
-
-/** Whether a glob matches the value of a key part. No wildcard matches a missing value. */
-export function matchesValue(glob: string, value: string): boolean {
-  return value === UNKNOWN ? glob === UNKNOWN : matchesGlob(glob, value);
-}
 
 /** The position of the first override that matches these values of `per`; -1 for none. Ignores `untilMs`. */
 export function overrideOf({ per, overrides = [] }: LimitRule, values: readonly string[]): number {

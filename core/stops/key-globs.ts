@@ -2,8 +2,8 @@
 
 import type { CustomPart, CustomValues } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
-import { matchesValue } from '../key/overrides.ts';
 import type { StopTarget } from '../policy/stop-rule.ts';
+import { matchesValue } from '../policy/value/glob.ts';
 
 type KeyGlob = readonly [part: CustomPart, glob: string];
 

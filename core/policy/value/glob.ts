@@ -1,5 +1,7 @@
 // Globs of policies: `*` is any run of characters, `?` is one character, everything else is itself. No regex anywhere.
 
+import { UNKNOWN } from '../../call/call.ts';
+
 /**
  * Whether the whole of `text` matches `glob`, case-sensitively. A character is a UTF-16 code unit.
  *
@@ -47,4 +49,9 @@ export function matchesAgent(
 /** Whether the glob contains `*` or `?`. */
 export function hasWildcard(glob: string): boolean {
   return /[*?]/.test(glob);
+}
+
+/** Whether a glob matches the value of a key part. No wildcard matches a missing value. */
+export function matchesValue(glob: string, value: string): boolean {
+  return value === UNKNOWN ? glob === UNKNOWN : matchesGlob(glob, value);
 }
