@@ -91,12 +91,12 @@ export class ChunkHolder {
 
   /** The next time after `afterMs` at which `wake` or `takeDraw` has work. A draw that waits for a write has none. */
   nextWakeMs(afterMs: number): number {
-    const { nextDrawMs } = this;
+    const nextDrawMs = this.#nextDrawMs;
     return nextDrawMs > afterMs ? Math.min(nextDrawMs, this.#nextCheckMs) : this.#nextCheckMs;
   }
 
   /** From this time on `takeDraw` has a draw, once its totals are saved. */
-  get nextDrawMs(): number {
+  get #nextDrawMs(): number {
     if (!this.#hasHub || this.#rules === undefined || this.#open !== undefined)
       return Number.POSITIVE_INFINITY;
     const isUrgent = this.#isAwaited || this.#due.size > 0 || this.#unlisted !== undefined;
@@ -107,7 +107,7 @@ export class ChunkHolder {
 
   /** Takes the draw to send now. Call `take` or `failed` with its result. */
   takeDraw(nowMs: number): Draw | undefined {
-    if (nowMs < this.nextDrawMs) return undefined;
+    if (nowMs < this.#nextDrawMs) return undefined;
     const reports = this.#toReports(nowMs);
     const listed = [...reports.keys()].filter((each) => this.#unlisted?.has(each));
     const isComplete = listed.length === this.#unlisted?.size;
@@ -145,16 +145,12 @@ export class ChunkHolder {
     this.#isCutOff = true;
   }
 
-  /** True if the request is under a budget that is drawn from the hub. */
-  governs({ rules }: Pick<CallAtOwner, 'rules'>): boolean {
-    return this.#rules !== undefined && this.#rules.size > 0 && rules.some((id) => this.#rules?.has(id));
-  }
-
   /**
-   * Call this before such a request is decided. A decision on a short chunk would lower the call's output cap, or deny
+   * Call this before a request is decided. A decision on a short chunk would lower the call's output cap, or deny
    * it until the period ends. So the call waits for more, unless the whole budget has no more.
    */
   beforeRequest(requested: CallAtOwner, nowMs: number): 'decide' | 'wait' | 'unavailable' {
+    if ((this.#rules?.size ?? 0) === 0) return 'decide';
     const { buckets } = this.#context.tables;
     const outlooks = this.#costsOf(requested, nowMs).map(({ chunk, units }) => {
       if (chunk === undefined) return 'refused';
@@ -271,8 +267,9 @@ export function toDrawn(policySet: PolicySet): PolicySet {
   return { ...policySet, rules };
 }
 
-function toText({ ruleId, key, payer }: BucketName): string {
-  return JSON.stringify([ruleId, payer, key]);
+/** The payer is no part of a key: it is whoever used the key first, and may be another one at the hub. */
+function toText({ ruleId, key }: BucketName): string {
+  return JSON.stringify([ruleId, key]);
 }
 
 /** The report of a chunk without a bucket. It can return nothing, so all of it counts as spent. */

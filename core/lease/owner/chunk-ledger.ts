@@ -109,15 +109,13 @@ export class ChunkLedger {
 
   /** What each cluster has spent and holds in the running periods. What is set aside for it counts as held. */
   spend(nowMs: number): readonly ClusterSpend[] {
-    const { buckets, keys } = this.#tables;
     return this.#rules.flatMap((rule) =>
-      [...keys.entriesOf(rule)].flatMap(({ slot, key }) =>
-        (buckets.accountsAt(slot) ?? []).map((account) => {
-          const { cluster, spent, periodEndMs, most } = account;
-          const use =
-            periodEndMs === buckets.periodEndMs(slot)
-              ? { spent, held: heldOf(account) }
-              : { spent: 0, held: most };
+      [...this.#tables.keys.entriesOf(rule)].flatMap(({ slot, key }) =>
+        this.#accountsAt(slot).map((account) => {
+          const { cluster, spent, most } = account;
+          const use = this.#isRunning(slot, account)
+            ? { spent, held: heldOf(account) }
+            : { spent: 0, held: most };
           return { cluster, rule, key, ...use, silentMs: this.#silentMs(cluster, nowMs) };
         }),
       ),

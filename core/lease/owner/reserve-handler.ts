@@ -276,9 +276,7 @@ export class ReserveHandler {
 
   /** Until when the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided without it. */
   #drawnByMs(open: OpenRequest, requested: CallAtOwner, nowMs: number): number {
-    const outlook = this.#holder?.governs(requested)
-      ? this.#holder.beforeRequest(requested, nowMs)
-      : 'decide';
+    const outlook = this.#holder?.beforeRequest(requested, nowMs) ?? 'decide';
     open.drawsUntilMs = outlook === 'decide' ? undefined : (open.drawsUntilMs ?? nowMs + DRAW_HOLD_MS);
     const mayWait = outlook === 'wait' && this.#early.size < MAX_UNKNOWN_HOLDS;
     if (!mayWait || open.drawsUntilMs === undefined) return nowMs;
@@ -288,7 +286,7 @@ export class ReserveHandler {
 
   /** Was a held call denied, or its output cap lowered, while its chunk has run short? */
   #lacksChunk(open: OpenRequest, decision: Woken['decision'], nowMs: number): boolean {
-    if (this.#holder?.governs(open.request) !== true) return false;
+    if (this.#holder === undefined) return false;
     const cap = decision.kind === 'allow' ? decision.cap?.tokens : undefined;
     const isLowered = cap !== undefined && cap < (open.request.output?.tokens ?? 0);
     const isUsedUp = decision.kind === 'deny' && decision.denial.reason === 'BUDGET_EXHAUSTED';

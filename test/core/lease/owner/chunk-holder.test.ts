@@ -151,6 +151,14 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.call(10)).toMatchObject({ limits: [{ remaining: 690 }] });
   });
 
+  it('gets a chunk of a key that another agent has used first at the hub', () => {
+    const rule = budgetOf(1_000, { per: ['model'] });
+    const cluster = new Cluster([rule]);
+    cluster.world.call = createCall({ agent: 'here', model: 'small' });
+    cluster.fields = { name: bucketOfCall(rule, createCall({ agent: 'elsewhere', model: 'small' })) };
+    expect(cluster.call(10, rule)).toMatchObject({ kind: 'granted' });
+  });
+
   it('draws again if its chunk was spent while another limit held it', () => {
     const shape = { capacity: 1, limit: 0, windowMs: 0 };
     const one = createRule({ limit: 'one', unit: 'Concurrency', shape, maxWaitMs: 9_000 });
