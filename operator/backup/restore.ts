@@ -252,15 +252,12 @@ function countGapUse(
   const { endMs } = periodAt(calendar, wallMs);
   const unused = { used: 0, wallMs, mostAllowed: rule.shape.capacity, periodEndMs: endMs };
   const isLocal = rule.spansClusters !== true;
-  const records = saved.filter(
-    ({ ruleId, chunk, accounts }) =>
-      ruleId === rule.id && (isLocal ? chunk === undefined : accounts !== undefined),
-  );
+  const records = saved.filter(({ ruleId, accounts }) => ruleId === rule.id && (isLocal || accounts));
   if (isLocal && records.length === 0 && rule.per.length === 0)
     records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
   const budget = new Budget(calendar, new WallClock(), wallMs);
   const active = unexpiredAt(rule, wallMs);
-  return records.map((record) => {
+  return records.map(({ chunk: _, ...record }) => {
     const { capacity } = ruleAtAddress(active, fromBucketName(record)).shape;
     const running =
       record.periodEndMs >= endMs

@@ -163,21 +163,23 @@ describe('a restore', () => {
 
   const chunk = { holder: 'h', periodEndMs: START_MS + DAY_MS, leasedTotal: 50, returned: 0, most: 50 };
   it.each([
-    ['forgets the chunk of a cluster', { chunk }, []],
+    ['forgets the chunk of a cluster', 'AllClusters', { chunk }, []],
+    ['keeps the use if the scope has become one cluster', 'Cluster', { chunk, used: 950 }, [1_000]],
     [
       'adds only the percentage at a hub',
+      'AllClusters',
       { accounts: [{ ...chunk, cluster: 'eu', leasedBefore: 0, spent: 0 }] },
       [150],
     ],
-  ])('of a budget over all clusters, %s', async (_, totals, expected) => {
-    const documents = readDocuments([POLICY.replace('"Day"', '"Day","scope":"AllClusters"')]);
+  ])('of a budget over all clusters, %s', async (_, scope, totals, expected) => {
+    const documents = readDocuments([POLICY.replace('"Day"', `"Day","scope":"${scope}"`)]);
     await new Registry(lost, clock).publish({ documents, by: 'ann', conditions: [] });
     const claim = await put(lost, claimKey(SHARD), '');
     const name = {
       ruleId: 'RateLimitPolicy/default/test/all/Requests//Day',
       kind: 'key',
       payer: '',
-      key: [],
+      key: ['trusted', ''],
     } as const;
     const record = {
       ...name,
