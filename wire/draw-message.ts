@@ -15,6 +15,9 @@ import { readId, readList, readWhole } from './field.ts';
 /** Several times the longest name that a call can have. */
 const MAX_NAME = 16_384;
 
+/** Every draw fits. One that did not would be sent again for ever. */
+export const MAX_DRAW_BYTES = MOST_CHUNKS * 4 * MAX_NAME;
+
 /** Encodes a report or an answer. */
 export function toChunkMessage<Part extends { readonly name: BucketName }>({ name, ...rest }: Part) {
   return { ...rest, name: { ...name, key: [...name.key] } };
@@ -23,23 +26,17 @@ export function toChunkMessage<Part extends { readonly name: BucketName }>({ nam
 /** Throws a Problem (INVALID, TOO_LARGE) that names the first wrong field. */
 export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
   const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
-    name: readName(chunk.name),
-    holder: readId('chunks.holder', chunk.holder),
-    level: readWhole('chunks.level', chunk.level, Number.MIN_SAFE_INTEGER),
-    ...readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most', 'debt', 'wanted', 'lacking']),
+    ...readChunk(chunk),
+    ...readWholes(chunk, ['level', 'debt', 'wanted', 'lacking']),
   }));
-  if (reports.some(({ leasedTotal, returned }) => returned > leasedTotal))
-    throw new Problem('INVALID', 'chunks.returned is above chunks.leased_total');
   return { shard, session, isComplete, chunks: reports };
 }
 
 /** Throws a Problem (INVALID) that names the first wrong field. */
 export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
   const answers = chunks.map((chunk) => ({
-    name: readName(chunk.name),
-    holder: chunk.holder,
-    ...readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'leasedBefore', 'most']),
-    ...readWholes(chunk, ['share', 'elsewhere']),
+    ...readChunk(chunk),
+    ...readWholes(chunk, ['leasedBefore', 'share', 'elsewhere']),
     ...(chunk.untilMs !== undefined && { untilMs: readWhole('chunks.until_ms', chunk.untilMs) }),
     ...(chunk.refusal !== '' && { refusal: readRefusal(chunk.refusal) }),
   }));
@@ -51,10 +48,15 @@ function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
   return text === 'period' || text === 'overflow' ? text : 'unknown';
 }
 
-function readName(message: unknown): BucketName {
-  const name = parseBucketName(message);
-  if (name !== undefined && JSON.stringify(name).length <= MAX_NAME) return name;
-  throw new Problem('INVALID', 'chunks.name names no bucket, or is too long');
+/** What reports and answers have in common. */
+function readChunk(chunk: (DrawRequest | DrawResponse)['chunks'][number]) {
+  const name = parseBucketName(chunk.name);
+  if (name === undefined || JSON.stringify(name).length > MAX_NAME)
+    throw new Problem('INVALID', 'chunks.name names no bucket, or is too long');
+  if (chunk.returned > chunk.leasedTotal)
+    throw new Problem('INVALID', 'chunks.returned is above chunks.leased_total');
+  const totals = readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most']);
+  return { name, holder: readId('chunks.holder', chunk.holder), ...totals };
 }
 
 function readWholes<Field extends string>(

@@ -3,11 +3,12 @@
 
 import type { Server as NetServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-js';
 import { ControlService } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { listen } from '../../runtime/listen.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { HostPort } from '../../runtime/setting-parsers.ts';
+import { MAX_DRAW_BYTES } from '../../wire/draw-message.ts';
 import { MAX_REQUEST_BYTES } from '../../wire/report-message.ts';
 import { addService } from '../../wire/service-definition.ts';
 import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
@@ -33,15 +34,8 @@ const LAST_MESSAGES_MS = 500;
 
 /** Serves the sidecars of a hub. */
 export class ControlServer {
-  readonly #server = new Server({
-    'grpc.max_concurrent_streams': MAX_STREAMS,
-    'grpc.max_receive_message_length': MAX_REQUEST_BYTES,
-    'grpc.keepalive_time_ms': KEEPALIVE_MS,
-    'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
-    'grpc.max_connection_idle_ms': MAX_IDLE_MS,
-    'grpc.enable_channelz': 0,
-  });
-  readonly #injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+  readonly #server: Server;
+  readonly #injector: ConnectionInjector;
   readonly #sockets = new Set<Socket>();
   readonly #hub: SidecarHub;
   readonly #access: SidecarAccess;
@@ -51,6 +45,15 @@ export class ControlServer {
   /** With `draws` it serves clusters instead of sidecars. */
   constructor(hub: SidecarHub, access: SidecarAccess, draws: DrawServer | undefined) {
     this.#isHub = draws !== undefined;
+    this.#server = new Server({
+      'grpc.max_concurrent_streams': MAX_STREAMS,
+      'grpc.max_receive_message_length': this.#isHub ? MAX_DRAW_BYTES : MAX_REQUEST_BYTES,
+      'grpc.keepalive_time_ms': KEEPALIVE_MS,
+      'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
+      'grpc.max_connection_idle_ms': MAX_IDLE_MS,
+      'grpc.enable_channelz': 0,
+    });
+    this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     this.#hub = hub;
     this.#access = access;
     this.#listener = access.createServer((socket) => this.#accept(socket));

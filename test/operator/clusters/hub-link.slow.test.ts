@@ -1,7 +1,7 @@
 // The link between a cluster and the replicas of a hub, over TLS on loopback.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { ChunkReport, Draw } from '../../../core/lease/protocol/chunk-messages.ts';
+import { type ChunkReport, type Draw, MOST_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
 import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
 import type { LogFields } from '../../../runtime/log.ts';
@@ -82,6 +82,12 @@ it('a budget that the hub does not have is logged once', async () => {
   await expectWarning('the hub has no such budget', { chunks: [REPORT] });
   await draw({ chunks: [REPORT] });
   expect(warnings.filter((text) => text.includes('no such budget'))).toHaveLength(1);
+});
+
+it('a full draw of long names is answered', async () => {
+  const { draw } = await openLink('eu', hub);
+  const chunks = Array(MOST_CHUNKS).fill({ ...REPORT, name: { ...REPORT.name, key: ['語'.repeat(2_000)] } });
+  await expect.poll(async () => (await draw({ chunks }))?.chunks.length, PATIENCE).toBe(MOST_CHUNKS);
 });
 
 it.each([
