@@ -182,9 +182,7 @@ export class ShardOwner {
     session.revision = report.revision;
     session.priorities = report.priorities ?? NORMAL;
     session.lastSeenMs = nowMs;
-    // The timer may be late, so that reports are read first.
-    if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
-    if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
+    this.#catchUp(nowMs);
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const { equalParts, shares, slotShares = [] } = report;
@@ -349,6 +347,12 @@ export class ShardOwner {
       recall: (slot, nowMs) => this.#shares.recallAll(slot, nowMs),
       waiting: () => this.#handler.drawing,
     });
+  }
+
+  /** The timer may be late, so that reports are read first. */
+  #catchUp(nowMs: number): void {
+    if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
+    if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
   }
 
   /** When the next override expires, in monotonic time. */
