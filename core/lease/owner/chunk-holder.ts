@@ -129,7 +129,7 @@ export class ChunkHolder {
       if (listed instanceof HeldChunk) listed.reported(report);
     }
     for (const answer of chunks) {
-      const chunk = this.#byName.get(toText(answer.name));
+      const chunk = this.#byName.get(toText(answer.name)) ?? this.#reopen(answer.name, nowMs);
       if (chunk?.take(answer, nowMs)) this.#due.add(chunk);
     }
     for (const [listed, report] of reports) this.#close(listed, report);
@@ -197,6 +197,12 @@ export class ChunkHolder {
     const { buckets, keys } = this.#context.tables;
     for (const { slot, isOverflow } of keys.entriesOf(rule))
       if (!isOverflow && !this.#chunks.has(slot) && buckets.levelOf(slot) < 0) this.#chunkAt(slot, nowMs);
+  }
+
+  /** The hub recalls a chunk whose record this cluster has lost. It waits for those units until a new holder reports. */
+  #reopen(name: BucketName, nowMs: number): HeldChunk | undefined {
+    const slot = this.#rules?.has(name.ruleId) ? this.#owner.decider.budgets.find(name, nowMs) : 'unknown';
+    return typeof slot === 'string' ? undefined : this.#chunkAt(slot, nowMs);
   }
 
   #chunkAt(slot: Slot, nowMs: number): HeldChunk {

@@ -126,16 +126,14 @@ export class ChunkLedger {
     const { name, holder, periodEndMs } = report;
     const nothing = { name, holder, periodEndMs, ...NO_TOTALS, share: 0, elsewhere: 0 };
     const slot = this.#find(name, nowMs);
+    if (periodEndMs === 0) {
+      if (typeof slot !== 'string') this.#dropEnded(slot, cluster);
+      return { answer: nothing };
+    }
     const hasUnits = report.leasedTotal + report.debt + report.most > 0;
     if (typeof slot === 'string') {
-      if (periodEndMs === 0) return { answer: nothing };
       this.#awaited.refused(cluster, hasUnits ? name.ruleId : undefined, nowMs + RELIST_MS);
       return { answer: { ...nothing, refusal: slot } };
-    }
-    const known = accountIn(this.#accountsAt(slot), cluster);
-    if (periodEndMs === 0) {
-      if (known !== undefined && !this.#isRunning(slot, known)) this.#put(slot, { ...known, ...NO_TOTALS });
-      return { answer: nothing };
     }
     if (!this.#isRunning(slot, report)) {
       const relistMs = nowMs + Math.min(RELIST_MS, this.#tables.buckets.periodLeftMs(slot, nowMs));
@@ -146,9 +144,14 @@ export class ChunkLedger {
       );
       return { answer: { ...nothing, refusal: 'period' } };
     }
-    const merged = merge(inPeriodOf(report, known), report, cluster);
+    const merged = merge(inPeriodOf(report, accountIn(this.#accountsAt(slot), cluster)), report, cluster);
     this.#put(slot, merged);
     return this.#lease(slot, merged, report, nowMs);
+  }
+
+  #dropEnded(slot: Slot, cluster: string): void {
+    const known = accountIn(this.#accountsAt(slot), cluster);
+    if (known !== undefined && !this.#isRunning(slot, known)) this.#put(slot, { ...known, ...NO_TOTALS });
   }
 
   #find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
@@ -226,9 +229,7 @@ export class ChunkLedger {
     const slots = new Set(reported.map(({ slot }) => slot));
     const accounts = [...this.#recalls.keys()].flatMap((slot) => {
       const account = slots.has(slot) ? undefined : accountIn(this.#accountsAt(slot), cluster);
-      return account !== undefined && this.#isRunning(slot, account) && heldOf(account) > 0
-        ? { slot, account }
-        : [];
+      return account !== undefined && this.#heldIn(slot, account) > 0 ? { slot, account } : [];
     });
     return accounts.slice(0, MOST_CHUNKS).map(({ slot, account }) => this.#promise(slot, account, 0, nowMs));
   }

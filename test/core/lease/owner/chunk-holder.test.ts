@@ -222,6 +222,13 @@ describe('a chunk', () => {
     expect(cluster.drain()).toBe(held - Math.ceil(held / 128));
   });
 
+  it('is reported by a new holder if the hub recalls it after its record was lost', () => {
+    const restored = new Cluster();
+    restored.unasked = [{ ...(begin().answer as ChunkAnswer), holder: 'lost', share: 0 }];
+    restored.world.pass(2_500);
+    expect(restored.reports[0]).toMatchObject({ name: bucketOfCall(budget, createCall()), wanted: 0 });
+  });
+
   it('counts as used what the hub has leased to an earlier holder', () => {
     const cluster = new Cluster();
     cluster.fields = { leasedBefore: 100, returned: 30, leasedTotal: 107, share: 7, elsewhere: 0 };

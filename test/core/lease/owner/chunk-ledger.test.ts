@@ -191,6 +191,14 @@ describe('a new period', () => {
     expect(hub.draw('us', { ...next, ...lacks(1_000) })).toMatchObject({ leasedTotal: 970 });
   });
 
+  it('recalls that chunk for a cluster that lacks units', () => {
+    const hub = new Hub([]);
+    hub.draw('eu', lacks(100));
+    hub.pass(HOUR_MS);
+    hub.draw('us', { ...next, ...lacks(1_000) });
+    expect(hub.draw('eu')).toMatchObject({ name: NAME, share: 0 });
+  });
+
   it('counts that chunk as spent if the cluster has lost its record meanwhile', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
