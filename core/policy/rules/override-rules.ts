@@ -28,7 +28,10 @@ export function checkOverrides(limit: Fields, path: Path): Finding[] {
         ...Object.keys(mapOf(override.key))
           .filter((part) => !listOf(limit.per).includes(part))
           .map((part) =>
-            invalid([...at, 'key', part], 'is not in per, so it has no bucket of its own: add it to per'),
+            invalid(
+              [...at, 'key', part],
+              'is not in per: spell it as there, such as {"label:team": sales}, or add it to per',
+            ),
           ),
         ...(unit === undefined ? [] : checkAmount(override, 'limit', unit, at)),
         ...(unit === undefined ? [] : checkSize(override, rate, unit, at)),
