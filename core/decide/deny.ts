@@ -165,10 +165,7 @@ export function denyUnsaved(callerHash: number): Denial {
 
 /** Denies a call because the owner of these shared limits is unavailable. */
 export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): Denial {
-  const detail = rules.some((rule) => rule.spansClusters)
-    ? 'A budget of this call spans clusters, and the control plane or its hub grants nothing at the moment: ' +
-      'see the log of the control plane, and flyball top at the hub.'
-    : 'The control plane keeps a limit of this call, and does not answer at the moment.';
+  const detail = 'The control plane keeps a limit of this call, and does not answer at the moment.';
   const violations = rules.map((rule) => toViolation(rule, 0, 0));
   return { ...unavailable('OWNER_MISSING', callerHash, detail), violations };
 }
