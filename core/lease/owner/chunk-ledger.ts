@@ -34,7 +34,7 @@ const RECALL_MS = 3_000;
 /** No call waits for the units of a cluster that has been silent for this long. */
 const SILENT_MS = 10_000;
 
-/** A cluster lists its chunks again this long after a refusal. Clocks or policies may agree by then. */
+/** A cluster lists its chunks again this long after one was not taken. Clocks or policies may agree by then. */
 const RELIST_MS = 10_000;
 
 const NO_TOTALS = { leasedTotal: 0, returned: 0, leasedBefore: 0, most: 0 };

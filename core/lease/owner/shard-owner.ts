@@ -41,7 +41,7 @@ const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
-  /** For budgets over all clusters: a hub has the ledger, and every other owner the holder. */
+  /** For budgets over all clusters: a hub leases chunks, and every other owner holds them. */
   readonly holder: ChunkHolder | undefined;
   readonly ledger: ChunkLedger | undefined;
   readonly #shard: number;
