@@ -70,8 +70,9 @@ export const control: Command<typeof TABLE> = {
       const stopped = untilStopped();
       const host = settings.health.host === '*' ? '127.0.0.1' : settings.health.host;
       const health = writeHostPort({ host, port: replica.healthPort });
+      const clients = settings.clusters === undefined ? 'sidecars' : 'clusters';
       terminal.err(
-        `flyball control: listening for sidecars on ${replica.address}, metrics on http://${health}/metrics\n`,
+        `flyball control: listening for ${clients} on ${replica.address}, metrics on http://${health}/metrics\n`,
       );
       terminal.err(describePage(replica.pagePort, confirmation));
       await stopped;

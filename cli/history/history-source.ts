@@ -33,7 +33,8 @@ export function folderHistory(folder: string): HistorySource {
 
 /** The history of a control plane, at the health address of a replica. */
 export function controlHistory(control: URL, timeoutMs?: number): HistorySource {
-  return { name: 'at the control plane', query: adminClient(control, timeoutMs).usage };
+  const elsewhere = 'A hub records no calls: flyball top with the same --control shows its spend by cluster.';
+  return { name: 'at the control plane', elsewhere, query: adminClient(control, timeoutMs).usage };
 }
 
 /** The history of a running `flyball serve` or `flyball run`. */

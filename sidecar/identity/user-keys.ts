@@ -122,7 +122,9 @@ function toKeySet(text: string, file: string): JSONWebKeySet {
   } catch (error) {
     throw unfit(file, `is not valid JSON${jsonHint(text, error)}`, error);
   }
-  const keys: unknown = isMap(set) ? set.keys : undefined;
+  const { keys, jwks_uri: keysUrl } = mapOf(set);
+  if (keys === undefined && keysUrl !== undefined)
+    throw unfit(file, 'is an OpenID discovery document: give the URL in its "jwks_uri" instead');
   if (!Array.isArray(keys) || keys.length === 0 || keys.length > MAX_KEYS)
     throw unfit(file, `must have in "keys" a list of 1 to ${MAX_KEYS} keys`);
   for (const [position, key] of keys.entries()) checkWebKey(key, file, position);

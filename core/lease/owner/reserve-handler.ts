@@ -265,8 +265,10 @@ export class ReserveHandler {
       this.#early.add(open);
       return undefined;
     }
-    if (open.drawsUntilMs !== undefined)
-      return { kind: 'deny', denial: denyOwnerless([], open.request.callerHash) };
+    if (open.drawsUntilMs !== undefined) {
+      const drawn = this.#rules.filter(({ id, shape }) => shape.isDrawn && requested.rules.includes(id));
+      return { kind: 'deny', denial: denyOwnerless(drawn, open.request.callerHash) };
+    }
     const decision = this.#decider.ownerBuckets.keeping(forOthers, () =>
       this.#decider.decide(decideRequest, nowMs),
     );

@@ -132,7 +132,10 @@ export type SharedDenial = {
   readonly reason: Reason;
   /** As in `Denial`. */
   readonly waitMs: number;
-  /** The limits that the call did not fit, the binding one first. */
+  /**
+   * The limits that the call did not fit, the binding one first. OWNER_MISSING has some only if the hub is the cause:
+   * the call's budgets over all clusters.
+   */
   readonly shorts: readonly Shortfall[];
   /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
   readonly isOverflow: boolean;

@@ -7,6 +7,9 @@ import { waitCausesOf } from '../../denial/violation.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { SharedDenial } from './reserve-messages.ts';
 
+const UNLEASED_DETAIL =
+  'The hub has leased this cluster no more of a budget with scope AllClusters. Check that the control plane has --hub (hub.url in the chart), then its log, and flyball top at the hub.';
+
 /** Reduces a denial to what the sidecar needs. `rules` are the owner's active rules. */
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {
   const { class: denyClass, reason, waitMs, violations } = denial;
@@ -26,7 +29,9 @@ export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[])
     const rule = rules.find((each) => each.id === id);
     return rule === undefined ? [] : [{ ...toViolation(rule, remaining, requested), ...causes }];
   });
-  return { class: denyClass, reason, waitMs, violations, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
+  const denial = { class: denyClass, reason, waitMs, violations };
+  if (reason === 'OWNER_MISSING' && shorts.length > 0) return { ...denial, detail: UNLEASED_DETAIL };
+  return { ...denial, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
 }
 
 function isOf(rule: LimitRule, { policy, limit, unit, windowSeconds }: Violation): boolean {

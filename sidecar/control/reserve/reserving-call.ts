@@ -159,13 +159,10 @@ export class ReservingCall implements SharedGrant {
   #take(part: ShardRequest, answer: ReserveReply): void {
     this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
     if (answer.kind === 'refused') {
-      const isGone = answer.reason === 'OWNER_MISSING';
-      // This sidecar has outdated policies. Enforcing a removed limit locally would bypass the current ones.
-      if (isGone)
-        this.#continueWithout(
-          part,
-          part.rules.every(({ shadow }) => shadow),
-        );
+      const isShadow = part.rules.every(({ shadow }) => shadow);
+      // With no limit named, this sidecar is outdated. Enforcing a removed limit locally would bypass the current ones.
+      if (answer.reason === 'OWNER_MISSING' && (isShadow || answer.shorts.length === 0))
+        this.#continueWithout(part, isShadow);
       else this.#deny('refused', toWholeDenial(answer, part.rules));
       return;
     }

@@ -110,6 +110,19 @@ async function restoreWithoutUs(lost: number) {
   return { world, hub, eu, us };
 }
 
+it('a call that the hub leases nothing for is told so, and the hub says whom it serves', {
+  timeout: 600_000,
+}, async () => {
+  const world = await createWorld();
+  const [hub, eu] = await Promise.all([world.startHub('eu,us'), world.startCluster('eu')]);
+  expect(await hub.said('/metrics')).toContain('listening for clusters');
+  expect(await eu.control.said('/metrics')).toContain('listening for sidecars');
+  await expect
+    .poll(() => spend(eu.sidecar), PATIENCE)
+    .toMatch(/The hub has leased .* no more .*OWNER_MISSING/);
+  expect((await flyball(['usage', '--control', hub.health])).out).toContain('flyball top');
+});
+
 it('a restored hub leases nothing until each cluster has reported, and the sum holds', {
   timeout: 600_000,
 }, async () => {

@@ -82,6 +82,7 @@ it.each<[string, Answer]>([
   ['larger than 1 MiB', (response) => response.end(' '.repeat(2 ** 20 + 1))],
   ['0 PEM blocks', (response) => response.end('<html>')],
   ['a list of 1 to 100 keys', publishing()],
+  ['give the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
   ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
 ])('the last keys stay, and one warning says "%s"', async (problem, answer) => {
   const { provider, clock, warnings, accepts } = await start(publishing(first.jwk));
