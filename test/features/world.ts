@@ -139,8 +139,7 @@ class World {
     const { hasControl, policies, steps } = this.#scenario;
     const url = await this.#upstream.listen();
     const control = hasControl && { addresses: [await this.#startControl()], isEncrypted: false };
-    // The mock is the next hop of tunnels, so no name is resolved.
-    for (const name of PROXY_VARIABLES) vi.stubEnv(name, /^no/i.test(name) ? '127.0.0.1' : url);
+    tunnelThrough(url);
     const uses = (via: string) => steps.some((step) => step.do === 'call' && step.call.via === via);
     const paths = { openai: '/v1', bank: '/', 'office-mcp': '/mcp' };
     const userKeys = join(this.#folder, 'user-key.pem');
@@ -442,4 +441,9 @@ function pauseAfter(call: Call, { how, denial }: Ending, earlier: number): numbe
   if (how === 'answered') return earlier < mostAnswers[call.habit] ? 10 : undefined;
   if (denial?.class !== 'THROTTLED' || earlier >= (call.habit === 'waits' ? 2 : 5)) return undefined;
   return call.habit === 'hammers' ? 100 : (denial.retryAfterMs ?? undefined);
+}
+
+/** Makes the mock the next hop of tunnels, so that no name is resolved. */
+function tunnelThrough(url: string): void {
+  for (const name of PROXY_VARIABLES) vi.stubEnv(name, /^no/i.test(name) ? '127.0.0.1' : url);
 }

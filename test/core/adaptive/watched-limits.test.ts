@@ -104,11 +104,22 @@ describe('trouble', () => {
   });
 
   it.each([
-    ['the first caller has more', 'user', 2_000, 'ann', 200_000],
-    ['the first caller has the written amount', 'user', 200_000, 'bob', 2_000],
-    ['the written amount is 0', 'user', 0, 'ann', 2_000],
-    ['the upstream has less', 'upstream', 200_000, 'openai', 2_000],
-  ] as const)('shrinks a limit with overrides by its lowest amount if %s', (_, part, quota, value, amount) => {
+    { when: 'the first caller has more', part: 'user', quota: 2_000, value: 'ann', amount: 200_000 },
+    {
+      when: 'the first caller has the written amount',
+      part: 'user',
+      quota: 200_000,
+      value: 'bob',
+      amount: 2_000,
+    },
+    { when: 'the written amount is 0', part: 'user', quota: 0, value: 'ann', amount: 2_000 },
+    { when: 'the upstream has less', part: 'upstream', quota: 200_000, value: 'openai', amount: 2_000 },
+  ] as const)('shrinks a limit with overrides by its lowest amount if $when', ({
+    part,
+    quota,
+    value,
+    amount,
+  }) => {
     const shape = { ...SHAPE, capacity: quota, limit: quota };
     const rule = withOverrides({ ...adapting(), per: [part], shape, quota }, [{ [part]: value }, amount]);
     const [process, edited] = [new Process(rule), new Process(rule)];

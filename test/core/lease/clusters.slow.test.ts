@@ -152,28 +152,34 @@ describe('budgets by team, with an override that ends', () => {
     expect(usedIn(world, 'research', ...after)).toBeLessThanOrEqual(Math.max(TEAM, untilThen));
   }
 
+  function cut(world: HubWorld, at: number, forMs: number): void {
+    world.cut.add(at);
+    world.agenda.at(world.nowMs + forMs, () => world.cut.delete(at));
+  }
+
+  /** Draws one fault, or takes a backup of the hub. */
+  function strike(world: HubWorld, restored: 'hub' | 'clusters', backups: HubWorld['records'][]): void {
+    const { between } = world.choices;
+    const at = between(0, CLUSTERS - 1);
+    const fault = between(1, 40);
+    if (fault <= 10) world.replaceOwner(at, between(0, 3_000), restored === 'clusters' && fault <= 5);
+    else if (fault <= 20) cut(world, at, between(1, restored === 'hub' ? 2_000 : 20_000));
+    else if (fault <= 22) world.startHub();
+    else backups.push(world.records);
+  }
+
   /** Something fails every half second. The budget holds if the hub or clusters are restored, but not both. */
   function disturb(world: HubWorld, restored: 'hub' | 'clusters', ms: number): void {
-    const { between, pick } = world.choices;
+    const { pick } = world.choices;
     const backups = [world.records];
-    const cut = (at: number, forMs: number): void => {
-      world.cut.add(at);
-      world.agenda.at(world.nowMs + forMs, () => world.cut.delete(at));
-    };
     // In each period, once budgets are mostly spent. The clusters that report last have spent what the hub forgets.
     for (const atMs of restored === 'hub' ? [HOUR_MS - 8_000, HOUR_MS + 12_000] : [])
       world.agenda.at(atMs, () => {
-        for (const at of range(0, 20)) cut(at, 4_000);
+        for (const at of range(0, 20)) cut(world, at, 4_000);
         world.startHub(pick(backups.slice(0, 8)));
       });
-    for (const endMs = world.nowMs + ms; world.nowMs < endMs; world.agenda.run(500)) {
-      const at = between(0, CLUSTERS - 1);
-      const fault = between(1, 40);
-      if (fault <= 10) world.replaceOwner(at, between(0, 3_000), restored === 'clusters' && fault <= 5);
-      else if (fault <= 20) cut(at, between(1, restored === 'hub' ? 2_000 : 20_000));
-      else if (fault <= 22) world.startHub();
-      else backups.push(world.records);
-    }
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs; world.agenda.run(500))
+      strike(world, restored, backups);
   }
 
   it('gives each team its own amount in each period, also in clusters that are cut off at the end', () => {
