@@ -1,7 +1,8 @@
 // Finds the limits and tool rules that apply to a call, and caches the resulting chain.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
-import { type Call, type CallKind, type CustomPart, UNKNOWN, UNREADABLE_MODEL } from '../call/call.ts';
+import { type Call, type CallKind, type CustomPart, UNREADABLE_MODEL } from '../call/call.ts';
+import { valueOfPart } from '../call/custom-parts.ts';
 import { keyOf } from '../key/key.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import { ruleFor } from '../key/overrides.ts';
@@ -193,9 +194,9 @@ function matchedParts({ keys = {} }: Match): CustomPart[] {
 }
 
 /** Whether the call has the values that `match.keys` asks for. */
-export function matchesKeys(match: Match, { keys }: Call): boolean {
+export function matchesKeys(match: Match, call: Call): boolean {
   return matchedParts(match).every((part) =>
-    match.keys?.[part]?.some((glob) => matchesValue(glob, keys?.[part] ?? UNKNOWN)),
+    match.keys?.[part]?.some((glob) => matchesValue(glob, valueOfPart(call, part))),
   );
 }
 
