@@ -9,7 +9,7 @@ import type { Extras } from './extras.ts';
 import { LeaseRows } from './lease-rows.ts';
 import type { SideBucket } from './side-bucket.ts';
 
-/** The layer of `BucketTable` for chunks. Chunks and accounts outlive their period, until they are replaced. */
+/** The layer of `BucketTable` for chunks. Chunks and accounts stay after their period, until they are replaced. */
 export abstract class ChunkRows extends LeaseRows {
   readonly #drawn = new Set<Slot>();
   readonly #chunks = new Map<Slot, Chunk>();

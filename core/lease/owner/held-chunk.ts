@@ -170,7 +170,7 @@ export class HeldChunk {
     return this.#context.tables.keys.ruleOf(this.name.ruleId)?.spansClusters === true;
   }
 
-  /** Only the chunk of a removed rule outlives its period. */
+  /** Only the chunk of a removed rule stays after its period. */
   get #isOver(): boolean {
     return this.#chunk.periodEndMs !== this.#context.tables.buckets.periodEndMs(this.slot);
   }

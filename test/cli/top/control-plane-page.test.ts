@@ -62,7 +62,7 @@ const IDENTITY = {
 };
 
 describe('the page of the control plane', () => {
-  it('shows the spend of each cluster at a hub, and whom it waits for', () => {
+  it('shows the spend of each cluster at a hub, and the clusters that it waits for', () => {
     const bound = { unit: 'USD', windowSeconds: 0, period: 'Month' } as const;
     const eu = { cluster: 'eu', ...NAMED, bound, key: {}, spent: 1_500_000, held: 250_000, silentMs: 60_000 };
     const views = [

@@ -46,7 +46,7 @@ describe('with all clusters connected', () => {
     ['everywhere', [range(0, CLUSTERS)]],
     ['in one cluster', [range(0, 1)]],
     ['first in 49 clusters, then in the last', [range(1, CLUSTERS), range(0, 1)]],
-  ])('with demand %s, 99 percent of a budget is used, and the hub shows by whom', (_, phases) => {
+  ])('with demand %s, 99 percent of a budget is used, and the hub shows the spend', (_, phases) => {
     const world = new HubWorld({ seed: 1, rule: budgetOf({}), clusters: CLUSTERS });
     for (const clusters of phases) {
       const stop = demand(world, clusters, 250 / clusters.length);

@@ -110,7 +110,7 @@ async function restoreWithoutUs(lost: number) {
   return { world, hub, eu, us };
 }
 
-it('a call that the hub leases nothing for is told so, and the hub says whom it serves', {
+it('a call that the hub leases nothing for is told so, and the hub listens for clusters', {
   timeout: 600_000,
 }, async () => {
   const world = await createWorld();

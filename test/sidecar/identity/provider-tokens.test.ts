@@ -20,7 +20,7 @@ import { serve } from '../tasks/world.ts';
 import { until } from '../until.ts';
 import { createIssuer, type TokenIssuer } from './token-issuer.ts';
 
-const [first, second, stranger] = [createIssuer('one'), createIssuer('two'), createIssuer('three')];
+const [first, second, unlisted] = [createIssuer('one'), createIssuer('two'), createIssuer('three')];
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']);
 
 type Answer = (response: ServerResponse) => void;
@@ -55,10 +55,10 @@ it('a new key is fetched for its first token, and unknown keys cause one request
   const { provider, clock, accepts } = await start(publishing(first.jwk));
   expect([await accepts(first), provider.requests]).toEqual([true, 1]);
   provider.answer = publishing(first.jwk, second.jwk);
-  expect(await Promise.all([second, second, stranger].map(accepts))).toEqual([true, true, false]);
-  expect([await accepts(stranger), provider.requests]).toEqual([false, 2]);
+  expect(await Promise.all([second, second, unlisted].map(accepts))).toEqual([true, true, false]);
+  expect([await accepts(unlisted), provider.requests]).toEqual([false, 2]);
   clock.advance(30_000);
-  expect([await accepts(stranger), await accepts(stranger), provider.requests]).toEqual([false, false, 3]);
+  expect([await accepts(unlisted), await accepts(unlisted), provider.requests]).toEqual([false, false, 3]);
 });
 
 it('a withdrawn key ends its tokens after five minutes, remembered ones too', async () => {
