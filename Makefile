@@ -12,7 +12,7 @@ help: ## list the tasks
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Installs unless the last install used the same lock file. An old system Node only causes warnings.
-node_modules/.installed: package.json bundled/package.json package-lock.json .npmrc
+node_modules/.installed: package.json scripts/bundled/package.json package-lock.json .npmrc
 	npm ci --loglevel=error
 	@touch $@
 
@@ -189,26 +189,26 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 
 # The clients' packages, which Flyball itself does not need. Biome and knip skip folders that begin with a dot.
 # `npm ci` rejects a lock file that lacks a package for another platform. `install` still uses the locked versions.
-.cache/clients/.installed: test/clients/package-lock.json test/clients/requirements.txt test/clients/constraints.txt $(wildcard test/clients/capture/*.txt)
+.cache/clients/.installed: test/real-agents/package-lock.json test/real-agents/requirements.txt test/real-agents/constraints.txt $(wildcard test/real-agents/capture/*.txt)
 	mkdir -p .cache/clients
-	cp test/clients/package.json test/clients/package-lock.json .npmrc .cache/clients
+	cp test/real-agents/package.json test/real-agents/package-lock.json .npmrc .cache/clients
 	cd .cache/clients && npm install --ignore-scripts --loglevel=error
 	python3 -m venv .cache/clients/.venv
-	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/requirements.txt --constraint test/clients/constraints.txt
+	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/requirements.txt --constraint test/real-agents/constraints.txt
 	for name in aider litellm; do python3 -m venv .cache/clients/.$$name && \
-	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/capture/$$name.txt || exit 1; done
+	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/capture/$$name.txt || exit 1; done
 	@touch $@
 
 # CLIENT='Codex' runs only that client. TABLE=limits, tools or capture runs only that table.
 .PHONY: clients
 clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, OpenClaw, ...) under limits and tool rules, on loopback only; 4 GB, needs Linux
-	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
-	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/main.ts
+	rm -rf .cache/clients/agents && cp -r test/real-agents/agents .cache/clients
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/main.ts
 	$(NODE) scripts/generate-reference.ts
 
 .PHONY: repeats
 repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, on loopback only; needs Linux
-	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/repeats/main.ts
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .cache/released/%/.built:
 	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }

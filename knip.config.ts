@@ -1,4 +1,4 @@
-import bundled from './bundled/package.json' with { type: 'json' };
+import bundled from './scripts/bundled/package.json' with { type: 'json' };
 
 export default {
   workspaces: {
@@ -11,7 +11,7 @@ export default {
         'sidecar/front-ends/capture/hooks/preload.cjs',
         'cli/launcher/main.ts',
         'scripts/bundle/load-all.ts',
-        'page/browser/main.tsx',
+        'web/browser/main.tsx',
         'clients/typescript/src/index.ts',
         'proto/gen/**/*.ts',
         'examples/**/main.ts',

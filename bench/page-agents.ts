@@ -7,11 +7,11 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../core/history/hour-sum.ts';
 import type { AgentActivity, LimitedDecision } from '../core/page/agent-activity.ts';
-import { openHistory } from '../history/sqlite-history.ts';
-import { createPageServer } from '../page/server/page-server.ts';
-import type { PageSource } from '../page/server/page-source.ts';
-import { createLineWriter } from '../runtime/line-writer.ts';
-import { createLog } from '../runtime/log.ts';
+import { openHistory } from '../lib/history/sqlite-history.ts';
+import { createLineWriter } from '../lib/runtime/line-writer.ts';
+import { createLog } from '../lib/runtime/log.ts';
+import { createPageServer } from '../web/server/page-server.ts';
+import type { PageSource } from '../web/server/page-source.ts';
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
 

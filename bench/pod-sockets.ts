@@ -6,7 +6,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { createClock } from '../runtime/clock.ts';
+import { createClock } from '../lib/runtime/clock.ts';
 import { ForeignConnections } from '../sidecar/observe/bypass/bypass-watch.ts';
 import { OwnConnections } from '../sidecar/observe/bypass/own-connections.ts';
 import { printTable } from './report.ts';

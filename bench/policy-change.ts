@@ -6,11 +6,11 @@
 // Run: npm run build, then npx --no-install node bench/policy-change.ts
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { createClock } from '../runtime/clock.ts';
+import { createClock } from '../lib/runtime/clock.ts';
+import type { PolicyRevision } from '../lib/wire/policies-message.ts';
 import { ControlPolicies } from '../sidecar/control/control-policies.ts';
 import { readAccess } from '../sidecar/control/link/control-access.ts';
 import { ControlLink } from '../sidecar/control/link/control-link.ts';
-import type { PolicyRevision } from '../wire/policies-message.ts';
 import { keepCalling, planPolicies, SILENT, startFleet } from './fleet.ts';
 import { type Control, startControl } from './peers/control.ts';
 import { median, percentile } from './percentile.ts';

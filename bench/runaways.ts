@@ -8,7 +8,7 @@ import { runInNewContext } from 'node:vm';
 import type { Call } from '../core/call/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
 import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
-import { atOnce } from '../runtime/slices.ts';
+import { atOnce } from '../lib/runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
 import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';

@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from 'undici';
-import { listen } from '../runtime/listen.ts';
+import { listen } from '../lib/runtime/listen.ts';
 import { startControl } from './peers/control.ts';
 import { startFlyball, startSharingFlyball } from './peers/flyball.ts';
 import { withoutProxies } from './peers/peer.ts';

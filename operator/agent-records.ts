@@ -1,6 +1,5 @@
 // Lists the agents of a cluster: those that have pods, and those that have called lately, as between two runs of a Job.
 
-import { type AgentRecord, RECORD_DAYS } from '../admin/agent-record.ts';
 import { toTimestamp } from '../core/common/timestamp.ts';
 import { policyLabel } from '../core/denial/denial.ts';
 import { HOUR_MS, OTHERS } from '../core/history/hour-sum.ts';
@@ -8,7 +7,8 @@ import type { HistoryReader } from '../core/history/usage-history.ts';
 import type { AgentActivity } from '../core/page/agent-activity.ts';
 import { type Selectable, selects } from '../core/policy/plan.ts';
 import type { Policy } from '../core/policy/policy.ts';
-import type { Clock } from '../runtime/clock.ts';
+import { type AgentRecord, RECORD_DAYS } from '../lib/admin/agent-record.ts';
+import type { Clock } from '../lib/runtime/clock.ts';
 
 /** A pod of an agent, with the labels that it and its namespace have now. `owner` is TYPE/NAME. */
 export type RecordedPod = Selectable & {

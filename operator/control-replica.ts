@@ -1,11 +1,11 @@
 // One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
 // policy-flow.ts has the path of policies.
 
-import type { ReplicaAdmin } from '../admin/admin.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
-import type { PageSource } from '../page/server/page-source.ts';
-import { readClock } from '../runtime/clock.ts';
+import type { ReplicaAdmin } from '../lib/admin/admin.ts';
+import { readClock } from '../lib/runtime/clock.ts';
+import type { PageSource } from '../web/server/page-source.ts';
 import { ANSWERS } from './approvals/etcd-approval-store.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { ACTIONS_PREFIX, BudgetRegister, WRITE_OFFS_PREFIX } from './budgets/budget-register.ts';

@@ -1,10 +1,10 @@
 // The settings of a control plane replica, except those of etcd.
 
-import { NOTICE_SETTINGS } from '../common/notices/notice-settings.ts';
-import { PRICE_SETTINGS } from '../common/prices/price-settings.ts';
 import { BUDGET_SHARES } from '../core/lease/owner/share-size.ts';
-import { hostPort, oneOf, paths, string } from '../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
+import { NOTICE_SETTINGS } from '../lib/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../lib/prices/price-settings.ts';
+import { hostPort, oneOf, paths, string } from '../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../lib/runtime/settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
 import { HUB_SETTINGS } from './clusters/hub-settings.ts';
 

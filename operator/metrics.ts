@@ -1,7 +1,7 @@
 // Every metric of a control replica in one table. `make generate` writes docs/reference/metrics.md from it.
 
-import { NOTICE_METRICS } from '../common/notices/notice-metrics.ts';
-import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../runtime/instruments.ts';
+import { NOTICE_METRICS } from '../lib/notices/notice-metrics.ts';
+import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../lib/runtime/instruments.ts';
 
 export const CONTROL_METRICS = {
   sidecars: {

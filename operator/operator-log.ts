@@ -1,8 +1,8 @@
-// The log of an operator or a control replica. pino writes it, and gets only the fields that runtime/log.ts lists.
+// The log of an operator or a control replica. pino writes it, and gets only the fields that lib/runtime/log.ts lists.
 
 import { pino } from 'pino';
-import { createLineWriter, type LineWriter } from '../runtime/line-writer.ts';
-import { type Log, readTimes, toLog } from '../runtime/log.ts';
+import { createLineWriter, type LineWriter } from '../lib/runtime/line-writer.ts';
+import { type Log, readTimes, toLog } from '../lib/runtime/log.ts';
 
 const LOWEST = 'info';
 

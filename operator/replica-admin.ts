@@ -1,11 +1,11 @@
 // What people do at a control plane, through any of its replicas.
 
-import type { ReplicaAdmin } from '../admin/admin.ts';
-import type { ApprovalKeeper } from '../admin/approval-keeper.ts';
 import { findBudgets, isNamed } from '../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import { shardOf } from '../core/lease/protocol/shard.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
+import type { ReplicaAdmin } from '../lib/admin/admin.ts';
+import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUse } from './shards/use-table.ts';

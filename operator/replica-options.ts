@@ -1,12 +1,12 @@
 // The options that a control plane replica and its parts share.
 
-import type { AdminListener } from '../admin/admin-event.ts';
 import type { BudgetShares } from '../core/lease/owner/share-size.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
-import type { Clock } from '../runtime/clock.ts';
-import type { Log } from '../runtime/log.ts';
+import type { AdminListener } from '../lib/admin/admin-event.ts';
+import type { Clock } from '../lib/runtime/clock.ts';
+import type { Log } from '../lib/runtime/log.ts';
 import type { RecordedPod } from './agent-records.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { HubPlace } from './shards/shard-draws.ts';

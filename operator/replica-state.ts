@@ -1,7 +1,7 @@
 // The state of a replica, and the probes and metrics made from it. control-view.ts and shares-view.ts show it to users.
 
 import { SHARDS } from '../core/lease/protocol/shard.ts';
-import type { ReadinessCheck } from '../runtime/health-server.ts';
+import type { ReadinessCheck } from '../lib/runtime/health-server.ts';
 import type { Cluster } from './membership/cluster-layout.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { SourceState } from './registry/publisher.ts';

@@ -1,21 +1,21 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
-import { adminRoutes, type ReplicaAdmin } from '../admin/admin.ts';
-import type { NoticeSettings } from '../common/notices/notice-settings.ts';
-import type { PriceSettings } from '../common/prices/price-settings.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
-import type { PageSource } from '../page/server/page-source.ts';
-import { createClock } from '../runtime/clock.ts';
-import { watchClock } from '../runtime/clock-watch.ts';
-import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../runtime/health-server.ts';
-import { createInstruments, observeProcess } from '../runtime/instruments.ts';
-import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
-import type { Log } from '../runtime/log.ts';
-import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
-import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
+import { adminRoutes, type ReplicaAdmin } from '../lib/admin/admin.ts';
+import type { NoticeSettings } from '../lib/notices/notice-settings.ts';
+import type { PriceSettings } from '../lib/prices/price-settings.ts';
+import { createClock } from '../lib/runtime/clock.ts';
+import { watchClock } from '../lib/runtime/clock-watch.ts';
+import { createHealthServer, type PrivateRoutes, type ReadinessCheck } from '../lib/runtime/health-server.ts';
+import { createInstruments, observeProcess } from '../lib/runtime/instruments.ts';
+import { createLifecycle, type Lifecycle } from '../lib/runtime/lifecycle.ts';
+import type { Log } from '../lib/runtime/log.ts';
+import { type HostPort, writeHostPort } from '../lib/runtime/setting-parsers.ts';
+import { createTelemetry, type Telemetry } from '../lib/runtime/telemetry.ts';
+import type { PageSource } from '../web/server/page-source.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { HubLink } from './clusters/hub-link.ts';
 import type { HubSettings } from './clusters/hub-settings.ts';

@@ -19,7 +19,7 @@ const WORDS: Readonly<Record<string, RegExp>> = {
 const FILES = [
   '*.md',
   'docs/**/*.md',
-  '{core,runtime,wire,common,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}',
+  '{core,lib,web,sidecar,operator,cli}/**/*.{ts,tsx}',
   'proto/**/*.proto',
 ];
 

@@ -1,4 +1,4 @@
-// Checks the models in verify/. Their properties must hold in every state, and every injected fault must violate one.
+// Checks the models in test/models/. Their properties must hold in every state, and every injected fault must violate one.
 //
 // `node scripts/verify.ts` checks everything. `node scripts/verify.ts --only MODEL/FAULT` prints the steps by which a
 // fault violates a property.
@@ -38,7 +38,7 @@ type Task = {
 };
 
 function fileOf(model: string): string {
-  return fileURLToPath(new URL(`../verify/${model}.pml`, import.meta.url));
+  return fileURLToPath(new URL(`../test/models/${model}.pml`, import.meta.url));
 }
 
 /** The faults that a model lists below its `FAULT`, one a line, each with what is wrong. */

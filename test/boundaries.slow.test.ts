@@ -16,12 +16,8 @@ const COPIED = [
   'scripts/biome',
   'core',
   'proto',
-  'runtime',
-  'wire',
-  'common',
-  'history',
-  'admin',
-  'page',
+  'lib',
+  'web',
   'sidecar',
   'operator',
   'cli',
@@ -40,7 +36,7 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 type Breach = readonly [folder: string, what: string, source: string, complaint: RegExp | string];
 
 const TYPE_BREACHES: readonly Breach[] = [
-  ['core', 'runtime', "export { createClock } from '../runtime/clock.ts';\n", /TS6059|TS6307/],
+  ['core', 'runtime', "export { createClock } from '../lib/runtime/clock.ts';\n", /TS6059|TS6307/],
   ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
   ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
   ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],

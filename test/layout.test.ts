@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 const ROOT = join(import.meta.dirname, '..');
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-const SOURCES = globSync('{core,runtime,wire,common,history,admin,page,sidecar,operator,cli}/**/*.{ts,tsx}', {
+const SOURCES = globSync('{core,lib,web,sidecar,operator,cli}/**/*.{ts,tsx}', {
   cwd: ROOT,
 });
 

@@ -3,7 +3,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import { digestOf } from '../wire/digest.ts';
+import { digestOf } from '../lib/wire/digest.ts';
 import { readRecord } from './sidecar/front-ends/http/books.ts';
 import { askChat, chatBody } from './sidecar/front-ends/http/chat.ts';
 import type { Governed } from './sidecar/governed.ts';

@@ -4,10 +4,10 @@ import { PriceBook } from '../core/prices/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../core/prices/list/price-list.ts';
 import type { PublishedModel } from '../core/prices/list/published.ts';
 import type { Price } from '../core/prices/price.ts';
-import type { Log } from '../runtime/log.ts';
+import type { Log } from '../lib/runtime/log.ts';
 import { parsePrices } from '../sidecar/protocol/meter/price-file.ts';
 import { Prices, type UnpricedModels } from '../sidecar/protocol/meter/prices.ts';
-import { createFakeClock } from './runtime/fake-clock.ts';
+import { createFakeClock } from './lib/runtime/fake-clock.ts';
 import { SILENT } from './silent-log.ts';
 
 export const TODAY_MS = Date.parse('2026-12-27T12:00:00Z');

@@ -10,7 +10,7 @@ type Locked = { readonly version?: string; readonly dev?: true; readonly resolve
 const read = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 
 const root: Manifest = JSON.parse(read('package.json'));
-const shipped: Manifest = JSON.parse(read('bundled/package.json'));
+const shipped: Manifest = JSON.parse(read('scripts/bundled/package.json'));
 const locked = Object.entries<Locked>(JSON.parse(read('package-lock.json')).packages);
 const sbom: { readonly components: readonly Component[] } = JSON.parse(read('dist/bundle/sbom.cdx.json'));
 const bundled = sbom.components.filter(({ purl }) => purl?.startsWith('pkg:npm/'));
@@ -23,7 +23,7 @@ describe('the libraries in the bundles', () => {
       .map(([path, { version }]) => `${path.split('node_modules/').at(-1)} ${version}`);
     const forTests = Object.entries(root.devDependencies).map((entry) => entry.join(' '));
     const undeclared = releases.filter((each) => !declared.includes(each) || forTests.includes(each));
-    expect(undeclared, 'declare them in bundled/package.json, and run npm install').toEqual([]);
+    expect(undeclared, 'declare them in scripts/bundled/package.json, and run npm install').toEqual([]);
   });
 
   it('include all that are declared as shipped', () => {
@@ -64,5 +64,5 @@ it('the SBOM names the Node that an installed package fetches, and nothing that 
 });
 
 it('the lock file has no download address', () => {
-  expect(locked.flatMap(([, { resolved }]) => resolved ?? [])).toEqual(['bundled']);
+  expect(locked.flatMap(([, { resolved }]) => resolved ?? [])).toEqual(['scripts/bundled']);
 });

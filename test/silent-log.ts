@@ -1,6 +1,6 @@
 // A log that nobody reads.
 
-import type { Log } from '../runtime/log.ts';
+import type { Log } from '../lib/runtime/log.ts';
 
 export const SILENT: Log = {
   debug: () => undefined,

@@ -3,9 +3,9 @@
 
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { addService } from '../../lib/wire/service-definition.ts';
 import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService, RenewResponseSchema } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { addService } from '../../wire/service-definition.ts';
 import { ALLOWED, CHECKED, RESERVED, SETTLED } from './grpc-samples.ts';
 
 const server = new Server({ 'grpc.enable_channelz': 0 });

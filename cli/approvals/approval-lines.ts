@@ -3,7 +3,7 @@
 import type { Approval, Question } from '../../core/approvals/approval.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 

@@ -1,8 +1,8 @@
 // `approvals`, `approve` and `deny`.
 
 import type { PersonAnswer } from '../../core/approvals/approval.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';

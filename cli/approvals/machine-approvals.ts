@@ -1,9 +1,9 @@
 // The approval requests of this user on this machine.
 
-import { type Admin, ROUTES } from '../../admin/admin.ts';
-import { sendAction } from '../../admin/client.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
+import { sendAction } from '../../lib/admin/client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';

@@ -12,7 +12,7 @@ import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 
 const MAX_LINE = 2_048;
 

@@ -1,8 +1,8 @@
 // `budget`.
 
 import { quoted } from '../../core/stops/target-words.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { checkHasState } from '../command/state-folder.ts';
 import { adminCommand, controlFlag } from '../command/target.ts';

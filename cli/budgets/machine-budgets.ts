@@ -2,8 +2,6 @@
 // requires its confirmation code. All other budgets are changed in their state folder.
 
 import { realpathSync } from 'node:fs';
-import { type Admin, ROUTES } from '../../admin/admin.ts';
-import { sendAction } from '../../admin/client.ts';
 import type { BudgetAction, BudgetRecord } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import {
@@ -12,7 +10,9 @@ import {
   findBudgets,
   isNamed,
 } from '../../core/budgets/budget-search.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
+import { sendAction } from '../../lib/admin/client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budget-history.ts';
 import { changeSavedUse, isRunning, listUse } from '../../sidecar/state/use-list.ts';
 import type { Terminal } from '../command/command.ts';

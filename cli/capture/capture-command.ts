@@ -9,8 +9,8 @@ import {
   type TrustVariable,
   trustVariables,
   tunnelVariables,
-} from '../../common/agent-env/capture-variables.ts';
-import { withDirectHosts } from '../../common/agent-env/forward-proxy.ts';
+} from '../../lib/agent-env/capture-variables.ts';
+import { withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
 import { writeHookFolder } from '../../sidecar/front-ends/capture/hook-folder.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';

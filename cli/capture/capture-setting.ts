@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
-import { ROOT_VARIABLES } from '../../common/agent-env/capture-variables.ts';
-import { oneOf } from '../../runtime/setting-parsers.ts';
+import { ROOT_VARIABLES } from '../../lib/agent-env/capture-variables.ts';
+import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import type { CaptureWish } from '../../sidecar/front-ends/capture/captured.ts';
 
 export const CAPTURE = {

@@ -1,8 +1,8 @@
 // Parses a command line according to the settings table of a command.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import { boolean } from '../../runtime/setting-parsers.ts';
-import type { SettingsSource, SettingsTable } from '../../runtime/settings.ts';
+import { boolean } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsSource, SettingsTable } from '../../lib/runtime/settings.ts';
 
 export type ParsedArguments =
   | {

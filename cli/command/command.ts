@@ -1,7 +1,7 @@
 // The types of a command, its invocation and its terminal, and the exit codes.
 
-import type { LogLevel } from '../../runtime/log.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import type { LogLevel } from '../../lib/runtime/log.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 /** Where a command reads from and writes to. */
 export type Terminal = {

@@ -1,6 +1,6 @@
 // Renders the help of a program and of its commands, 80 columns wide.
 
-import { describeFlags } from '../../runtime/settings-reference.ts';
+import { describeFlags } from '../../lib/runtime/settings-reference.ts';
 import { type Command, EXIT, GROUPS, type Program } from './command.ts';
 import { USUAL_COLUMNS as COLUMNS, type OutputStyle } from './output-style.ts';
 import { fillLines } from './wrap.ts';

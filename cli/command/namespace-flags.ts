@@ -1,6 +1,6 @@
 // The flags -n and -A of `kubectl flyball`.
 
-import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
 
 /** Each argument is the help of its flag. */
 export function namespaceFlags(one: string, all: string) {

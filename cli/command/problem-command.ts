@@ -1,7 +1,7 @@
 // Error handling for commands that fail by throwing a Problem.
 
-import { Problem } from '../../runtime/problem.ts';
-import type { SettingsTable } from '../../runtime/settings.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import { type Command, EXIT } from './command.ts';
 
 /** Wraps a command: a thrown Problem is printed with the names of program and command, and sets the exit code. */

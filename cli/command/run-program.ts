@@ -1,7 +1,7 @@
 // Runs a command line: finds the command, parses its settings and calls it.
 
 import { spellSetting } from '../../core/common/spelling.ts';
-import { isGiven, readSettings } from '../../runtime/settings.ts';
+import { isGiven, readSettings } from '../../lib/runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
 import { EXIT, type Invocation, type Program, type Terminal } from './command.ts';
 import { renderHelp, renderOverview } from './help.ts';

@@ -1,7 +1,7 @@
 // The default folder for state that persists across the restarts of one user's Flyball processes.
 
 import { isAbsolute, join } from 'node:path';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 
 /** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
 export const NO_STATE = 'none';

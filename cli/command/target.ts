@@ -1,10 +1,10 @@
 // Commands that `flyball` and `kubectl flyball` share. Each is written once, over a target: this machine, the control
 // plane at --control, or a cluster.
 
-import type { Admin } from '../../admin/admin.ts';
-import { adminClient } from '../../admin/client.ts';
-import { url } from '../../runtime/setting-parsers.ts';
-import type { SettingsTable } from '../../runtime/settings.ts';
+import type { Admin } from '../../lib/admin/admin.ts';
+import { adminClient } from '../../lib/admin/client.ts';
+import { url } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import type { Command, Invocation } from './command.ts';
 import { reportingProblems } from './problem-command.ts';
 import { systemUser } from './system-user.ts';

@@ -1,7 +1,7 @@
 // What a shell can complete of each command, read from the command's usage lines and settings table.
 
-import { boolean } from '../../runtime/setting-parsers.ts';
-import type { SettingRow } from '../../runtime/settings.ts';
+import { boolean } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingRow } from '../../lib/runtime/settings.ts';
 import type { Command } from '../command/command.ts';
 
 /** One flag, and what follows it. */

@@ -1,7 +1,7 @@
 // Sends running sidecars a request that needs a confirmation code. The code is read from standard input, because an
 // argument would show in `ps` and in the shell history.
 
-import { postAction, type ViewResponse } from '../../admin/view-client.ts';
+import { postAction, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from './local-sidecars.ts';

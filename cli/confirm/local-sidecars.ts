@@ -3,11 +3,11 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ViewResponse } from '../../admin/view-client.ts';
 import { hashString } from '../../core/common/hash-string.ts';
-import { makeFolderSync } from '../../runtime/make-folder.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { ViewResponse } from '../../lib/admin/view-client.ts';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 

@@ -1,6 +1,6 @@
 // The confirmation code at the start of `run` and `serve`.
 
-import { oneOf } from '../../runtime/setting-parsers.ts';
+import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import { type Confirmation, createCode } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
 

@@ -1,13 +1,13 @@
 // `flyball audit list|verify`: shows who changed which policy when, and verifies that the record is intact.
 
+import { createClock } from '../../lib/runtime/clock.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import type { AuditEntry, PolicyChange } from '../../operator/registry/registry-layout.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, string } from '../../runtime/setting-parsers.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';

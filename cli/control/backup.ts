@@ -1,14 +1,14 @@
 // `flyball backup save|restore`: saves the control plane's data in etcd to a file, and restores it.
 
-import { replaceFile } from '../../common/state-file/replace-file.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { count, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
+import { replaceFile } from '../../lib/state-file/replace-file.ts';
 import type { Backup } from '../../operator/backup/backup.ts';
 import type { EtcdAddress } from '../../operator/store/etcd-client.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
 import type { Store } from '../../operator/store/store.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';

@@ -1,9 +1,9 @@
 // `flyball etcd-member`: the init container of an etcd of several members.
 
 import { writeFile } from 'node:fs/promises';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { readMemberFlags, toConfigFile } from '../../operator/etcd-member/member-flags.ts';
 import { createOperatorLog } from '../../operator/operator-log.ts';
-import { Problem } from '../../runtime/problem.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { untilStopped } from '../command/stop-signal.ts';

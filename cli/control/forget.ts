@@ -1,10 +1,10 @@
 // `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots at once.
 
-import { postAction } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
+import { postAction } from '../../lib/admin/view-client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string, url } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { toDuration } from '../terminal/duration.ts';

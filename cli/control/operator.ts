@@ -1,12 +1,12 @@
 // `flyball operator`: the control plane of a Kubernetes cluster.
 
 import { hostname } from 'node:os';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { API_SETTINGS, toApiAddress } from '../../operator/kube/api/api-address.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { createOperatorLog } from '../../operator/operator-log.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
-import { Problem } from '../../runtime/problem.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';

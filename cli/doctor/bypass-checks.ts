@@ -1,12 +1,12 @@
 // Checks that agents do not bypass their sidecars, using the sidecars' reports.
 
-import { standardProviders } from '../../common/agent-env/base-urls.ts';
+import { standardProviders } from '../../lib/agent-env/base-urls.ts';
+import type { PodTraffic, Sighting } from '../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { newestTraffic } from '../../operator/kube/pods/bypassing-calls.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './components.ts';

@@ -1,5 +1,6 @@
 // Checks that LimitRanges and ResourceQuotas have room for sidecars, before a pod is denied.
 
+import { readSettings } from '../../lib/runtime/settings.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import {
   boundsIn,
@@ -14,7 +15,6 @@ import { amountsOf, qosClassOf } from '../../operator/inject/pod-resources.ts';
 import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { fitSidecar, type NoRoom, type WantedResources } from '../../operator/inject/sidecar-resources.ts';
-import { readSettings } from '../../runtime/settings.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { byWorkload, livePods, operatorsOf, variableOf } from './components.ts';
 import { decide } from './injection-checks.ts';

@@ -1,6 +1,6 @@
 // Prints the findings of a doctor.
 
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type Diagnosis, SEVERITY_LABELS } from './check.ts';
 

@@ -1,6 +1,5 @@
 // `flyball explain ID`: shows why a call was allowed, held or denied.
 
-import { getView } from '../../admin/view-client.ts';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
@@ -13,8 +12,9 @@ import { PAUSED } from '../../core/denial/violation.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { boolean, paths, url } from '../../runtime/setting-parsers.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { boolean, paths, url } from '../../lib/runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/observe/records/log-file.ts';

@@ -1,7 +1,7 @@
 // Writes CSV (RFC 4180). Names are client-supplied, so cells are escaped against spreadsheet formulas and terminal
 // control sequences.
 
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 
 /** Longer than all names of one row together. */
 const MAX_CELL = 8_192;

@@ -5,9 +5,9 @@ import { NAME_COLUMNS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
 import type { Span } from '../../core/history/usage-history.ts';
 import type { ReportGroup } from '../../core/history/usage-report.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, type SettingParser, string } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, type SettingParser, string } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { FOCUS_GROUPS } from './focus.ts';
 
 const GROUPS: readonly ReportGroup[] = [...NAME_COLUMNS, ...TIME_STEPS];

@@ -2,11 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROUTES } from '../../admin/admin.ts';
-import { adminClient, fetchUsage } from '../../admin/client.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
-import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { ROUTES } from '../../lib/admin/admin.ts';
+import { adminClient, fetchUsage } from '../../lib/admin/client.ts';
+import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 
 export type HistorySource = {
   /** The source in messages: `in DIR`, `at URL`. */

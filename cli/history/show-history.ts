@@ -8,7 +8,7 @@ import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
-import { toProblem } from '../../runtime/problem.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';

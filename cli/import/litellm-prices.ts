@@ -1,7 +1,7 @@
 // Translates the prices in LiteLLM's `model_list` into entries of a price table (docs/reference/files.md#price-table).
 
 import { isDeepStrictEqual } from 'node:util';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { parsePrices } from '../../sidecar/protocol/meter/price-file.ts';
 import { groupModels, type ModelGroup, settingOf } from './litellm-models.ts';
 import type { SourceValue } from './source-value.ts';

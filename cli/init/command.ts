@@ -2,10 +2,10 @@
 
 import { lstatSync, writeFileSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
-import { makeFolderSync } from '../../runtime/make-folder.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { toShellWord } from '../command/shell-word.ts';

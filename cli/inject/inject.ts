@@ -3,6 +3,12 @@
 import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { name } from '../../lib/runtime/name-parsers.ts';
+import { describeFirstOdd } from '../../lib/runtime/odd-character.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
+import { decodeText, toPlainLines } from '../../lib/runtime/text-file.ts';
 import { type InjectionPlace, injectSidecar } from '../../operator/inject/injection.ts';
 import {
   INJECTION_SETTINGS,
@@ -10,12 +16,6 @@ import {
   toInjectionSettings,
 } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
-import { name } from '../../runtime/name-parsers.ts';
-import { describeFirstOdd } from '../../runtime/odd-character.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
-import { decodeText, toPlainLines } from '../../runtime/text-file.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';

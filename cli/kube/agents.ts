@@ -1,9 +1,9 @@
 // `kubectl flyball agents`.
 
-import { type AgentRecord, RECORD_DAYS } from '../../admin/agent-record.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean } from '../../runtime/setting-parsers.ts';
+import { type AgentRecord, RECORD_DAYS } from '../../lib/admin/agent-record.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';

@@ -1,7 +1,7 @@
 // `kubectl flyball audit list|verify`: the record of policies, as an operator reads it from etcd.
 
-import { getRawView } from '../../admin/view-client.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { getRawView } from '../../lib/admin/view-client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { RECORD_SETTINGS, readAuditVerb, readExport, showRecord } from '../control/audit.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

@@ -1,8 +1,8 @@
 // `kubectl flyball backup save|restore`: the same as `flyball backup`, for the etcd of the chart. It needs no operator.
 
+import type { TlsFiles } from '../../lib/runtime/grpc-tls.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { ETCD_SETTINGS } from '../../operator/store/etcd-settings.ts';
-import type { TlsFiles } from '../../runtime/grpc-tls.ts';
-import { Problem } from '../../runtime/problem.ts';
 import { BACKUP_HELP, BACKUP_SETTINGS, runBackupTask, toBackupTask } from '../control/backup.ts';
 import { variableOf } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';

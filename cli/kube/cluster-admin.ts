@@ -1,8 +1,8 @@
 // Reaches the admin actions of a cluster in the way that the user's rights allow.
 
-import type { Admin } from '../../admin/admin.ts';
-import { adminClient } from '../../admin/client.ts';
-import { shownAdmin } from '../../admin/shown-admin.ts';
+import type { Admin } from '../../lib/admin/admin.ts';
+import { adminClient } from '../../lib/admin/client.ts';
+import { shownAdmin } from '../../lib/admin/shown-admin.ts';
 import type { Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
 import { requestClient } from './request-client.ts';

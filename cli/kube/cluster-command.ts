@@ -1,8 +1,8 @@
 // Makes the commands of `kubectl flyball`.
 
 import { mapOf } from '../../core/common/plain-value.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { SettingsTable } from '../../runtime/settings.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import type { Command } from '../command/command.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { reportingProblems } from '../command/problem-command.ts';

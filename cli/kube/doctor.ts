@@ -1,8 +1,8 @@
 // `kubectl flyball doctor`: finds the problems of an installation, or those that would prevent one, and prints their
 // fixes.
 
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
 import { NARROWING_FLAGS } from '../command/namespace-flags.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
 import { CHECKS, diagnose, runChecks } from '../doctor/checks.ts';

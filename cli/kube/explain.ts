@@ -1,7 +1,7 @@
 // `kubectl flyball explain POD [ID]`: shows the usage of a pod's limits, or the reason for one of its decisions.
 
-import { CALL_PORT } from '../../common/agent-env/ports.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { CALL_PORT } from '../../lib/agent-env/ports.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { EXIT } from '../command/command.ts';
 import { EXPLAIN_JSON, fetchDecision, printDecision } from '../explain/explain.ts';
 import { showTop, watchSidecar } from '../top/top.ts';

@@ -1,6 +1,6 @@
 // `kubectl flyball forget`.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { forget, forgetAt, INSTANCE_SETTING } from '../control/forget.ts';
 import { clusterCommand } from './cluster-command.ts';

@@ -1,13 +1,13 @@
 // `kubectl flyball inject -f FILE`: adds the sidecar to workloads, with the settings of the cluster's installation.
 
 import type { LabelSet } from '../../core/policy/value/selector.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import {
   boundsIn,
   type LimitRange,
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../operator/inject/namespace-bounds.ts';
-import { Problem } from '../../runtime/problem.ts';
 import type { LabelledResource } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject/inject.ts';
 import { clusterCommand } from './cluster-command.ts';

@@ -1,6 +1,6 @@
 // Reads the cluster for `doctor --before-install`. It changes nothing: access reviews and dry runs are not stored.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { FoundResource, HelmTarget, InstallSnapshot } from '../doctor/before-install.ts';
 import { type CountedQuota, OPERATOR_RESOURCES } from '../doctor/install-quota-checks.ts';
 import type { LimitRange } from '../doctor/resources.ts';

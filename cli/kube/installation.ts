@@ -1,12 +1,12 @@
 // Finds the installation of Flyball in a cluster.
 
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readSettings } from '../../lib/runtime/settings.ts';
 import {
   INJECTION_SETTINGS,
   type InjectionSettings,
   toInjectionSettings,
 } from '../../operator/inject/injection-settings.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { readSettings } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { operatorPods, operatorsOf, variableOf } from '../doctor/components.ts';
 import type { PodResource, WebhookConfiguration, WorkloadResource } from '../doctor/resources.ts';

@@ -1,10 +1,10 @@
 // Accesses the cluster by running the user's kubectl, so that their contexts, credentials and proxies apply.
 
 import { execFile } from 'node:child_process';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { systemUser } from '../command/system-user.ts';
 
 /** The flags that select the cluster, as in kubectl. */

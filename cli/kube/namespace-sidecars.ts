@@ -1,8 +1,8 @@
 // Polls the sidecars of one namespace. It needs only the rights to list that namespace's pods and to forward their
 // ports.
 
-import { CALL_PORT } from '../../common/agent-env/ports.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { CALL_PORT } from '../../lib/agent-env/ports.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { byWorkload, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { fetchTopView } from '../top/top.ts';

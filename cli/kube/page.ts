@@ -1,7 +1,10 @@
 // `kubectl flyball page`: prints an expiring link to the web page.
 
-import { postRawAction, type ViewResponse } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
+import { postRawAction, type ViewResponse } from '../../lib/admin/view-client.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, duration, string } from '../../lib/runtime/setting-parsers.ts';
 import {
   LINKS_PATH,
   type Link,
@@ -11,9 +14,6 @@ import {
   REVOKE_PATH,
 } from '../../operator/kube/page/link-request.ts';
 import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { clusterCommand } from './cluster-command.ts';

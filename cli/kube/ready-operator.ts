@@ -1,6 +1,6 @@
 // Forwards the health port of one ready operator to this machine.
 
-import { Problem, toProblem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { OPERATOR_PORTS } from '../doctor/components.ts';
 import { findInstallation } from './installation.ts';
 import type { Kubectl } from './kubectl.ts';

@@ -11,16 +11,16 @@ import {
   type InputOf,
   type OutputOf,
   ROUTES,
-} from '../../admin/admin.ts';
-import { printable } from '../../admin/view-client.ts';
+} from '../../lib/admin/admin.ts';
+import { printable } from '../../lib/admin/view-client.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import {
   ADMIN_REQUEST,
   ADMIN_REQUEST_TYPE,
   type AdminRequestSpec,
   type AdminRequestStatus,
 } from '../../operator/kube/admin/admin-request.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { Kubectl } from './kubectl.ts';
 
 /** Shorter than the time for which an operator keeps a request. */

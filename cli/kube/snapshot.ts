@@ -1,11 +1,11 @@
 // Reads the cluster snapshot for the checks of the doctor. It changes nothing.
 
 import { connect } from 'node:tls';
-import { getView } from '../../admin/view-client.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import type { NetworkPolicy } from '../../operator/kube/pods/control-route.ts';
-import { createClock } from '../../runtime/clock.ts';
 import type { ClusterSnapshot, ReplicaReport } from '../doctor/check.ts';
 import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/components.ts';
 import type {

@@ -3,10 +3,10 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Terminal } from '../command/command.ts';
 import type { PodResource } from '../doctor/resources.ts';

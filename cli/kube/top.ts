@@ -1,6 +1,6 @@
 // `kubectl flyball top`: shows the usage of the cluster's shared limits, or of the limits of one namespace.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { OPERATOR_PORTS } from '../doctor/components.ts';

@@ -1,7 +1,7 @@
 // `kubectl flyball uninstall`: removes Flyball from a cluster, in an order that keeps agents working.
 
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, duration } from '../../runtime/setting-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, duration } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { countPods } from '../doctor/components.ts';
 import { clusterCommand } from './cluster-command.ts';

@@ -1,9 +1,9 @@
 // Changes the sidecar image of one running pod, and rolls back if that fails.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { GovernedPod } from '../doctor/components.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';

@@ -1,9 +1,9 @@
 // `kubectl flyball upgrade`: gives running sidecars the image of the installation, without restarting their agents.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, duration } from '../../runtime/setting-parsers.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, duration } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
 import { countPods, type GovernedPod, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';

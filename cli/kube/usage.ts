@@ -1,6 +1,6 @@
 // `kubectl flyball usage`.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { HISTORY_FLAGS, readHistoryFlags } from '../history/history-flags.ts';
 import { readNow, showHistory } from '../history/show-history.ts';

@@ -1,8 +1,8 @@
 // `flyball mcp`: governs a stdio MCP server, and wraps the servers in the configuration of a client.
 
-import { getView } from '../../admin/view-client.ts';
-import { withoutNoticeSecrets } from '../../common/notices/notice-settings.ts';
 import { isMap } from '../../core/common/plain-value.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';

@@ -13,10 +13,10 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { decodeText, encodeText, encodingOf } from '../../runtime/text-file.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { decodeText, encodeText, encodingOf } from '../../lib/runtime/text-file.ts';
 import { EXIT } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';

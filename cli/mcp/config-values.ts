@@ -1,9 +1,9 @@
 // Finds the offsets of the values in a configuration file, so that one can be replaced without changing any other
 // character. It parses JSON with comments and TOML, which differ in their tokens and in TOML's table headers.
 
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { toPlainLines } from '../../runtime/text-file.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { toPlainLines } from '../../lib/runtime/text-file.ts';
 
 export type ConfigFormat = 'json' | 'toml';
 

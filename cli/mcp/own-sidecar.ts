@@ -1,12 +1,12 @@
 // The sidecar that `flyball mcp --policies` starts for one server.
 
 import { isDeepStrictEqual } from 'node:util';
-import { getRawView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
-import { readSettings } from '../../runtime/settings.ts';
+import { getRawView } from '../../lib/admin/view-client.ts';
+import { readSettings } from '../../lib/runtime/settings.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../command/state-folder.ts';

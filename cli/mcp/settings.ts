@@ -1,6 +1,6 @@
 // The settings of `flyball mcp`.
 
-import { name } from '../../runtime/name-parsers.ts';
+import { name } from '../../lib/runtime/name-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Invocation } from '../command/command.ts';
 import { joinUrl, loopbackUrl } from '../run/join.ts';

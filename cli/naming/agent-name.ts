@@ -1,11 +1,11 @@
 // Chooses the name of the agent of `flyball run`: that of its script, unless something has that of its interpreter.
 
 import { statSync } from 'node:fs';
-import { getView } from '../../admin/view-client.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
+import { getView } from '../../lib/admin/view-client.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { listAgentUse } from '../../sidecar/state/agent-use.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';

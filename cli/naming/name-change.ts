@@ -3,7 +3,7 @@
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeFolderSync } from '../../runtime/make-folder.ts';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 
 /** Both are valid names of agents. */
 export type NameChange = { readonly from: string; readonly to: string };

@@ -1,8 +1,8 @@
 // `flyball rename OLD NEW`: gives an agent another name, without giving it a fresh budget.
 
-import { NAME } from '../../runtime/name-parsers.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { string } from '../../runtime/setting-parsers.ts';
+import { NAME } from '../../lib/runtime/name-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
 import { copyAgentUse } from '../../sidecar/state/agent-use.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';

@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { PolicyAge } from '../../core/policy/parse.ts';
-import { inSteps } from '../../runtime/in-steps.ts';
+import { inSteps } from '../../lib/runtime/in-steps.ts';
 import { pinBuild } from '../launcher/build-id.ts';
 import type { PolicyParser } from '../policy/parsed-files.ts';
 import { parseInThisProcess } from '../policy/policy-directory.ts';

@@ -5,7 +5,7 @@ import { type Stats, stat } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
-import { decodeText } from '../../runtime/text-file.ts';
+import { decodeText } from '../../lib/runtime/text-file.ts';
 import type { PolicyFile } from './policy-yaml.ts';
 
 /** This bound is far above any hand-written policy file. */

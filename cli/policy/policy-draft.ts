@@ -8,7 +8,7 @@ import { isMap } from '../../core/common/plain-value.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
 import { leastStrictBucket } from '../../core/policy/strict.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 import { parsePolicyFiles } from './policy-yaml.ts';
 import { describeRate, refillingRates } from './rate-words.ts';

@@ -4,8 +4,8 @@ import type { Dirent } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { extname, join, resolve } from 'node:path';
 import { fileProblem, type SourceProblem } from '../../core/policy/policy-source.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { decodeText } from '../../runtime/text-file.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { decodeText } from '../../lib/runtime/text-file.ts';
 import { FileTexts, MAX_FILE_BYTES } from './file-texts.ts';
 import type { PolicyFile } from './policy-yaml.ts';
 

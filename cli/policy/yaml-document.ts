@@ -11,8 +11,8 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
-import { findSlip } from '../../runtime/syntax-hint.ts';
-import { toPlainLines } from '../../runtime/text-file.ts';
+import { findSlip } from '../../lib/runtime/syntax-hint.ts';
+import { toPlainLines } from '../../lib/runtime/text-file.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 
 export type YamlDocument = {

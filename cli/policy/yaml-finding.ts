@@ -3,7 +3,7 @@
 import { isAlias, isMap, isScalar, type Node, Scalar, visit } from 'yaml';
 import { readNumbers } from '../../core/common/spelling.ts';
 import { shortJson } from '../../core/policy/problem.ts';
-import { findOddCharacters, NOT_UTF8 } from '../../runtime/odd-character.ts';
+import { findOddCharacters, NOT_UTF8 } from '../../lib/runtime/odd-character.ts';
 import { MergeError, MergeKey } from './kubectl-schema.ts';
 import { describeError, findCause, repeatedKeys, type YamlDocument } from './yaml-document.ts';
 

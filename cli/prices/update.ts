@@ -1,10 +1,10 @@
 // `flyball prices update [FILE|URL]`: takes new list prices into the state folder.
 
-import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../common/prices/price-settings.ts';
-import { type TakenPrices, takePrices } from '../../common/prices/take-prices.ts';
-import { FullDisk, isOutOfSpace } from '../../common/state-file/full-disk.ts';
 import type { PriceChange } from '../../core/prices/list/draft.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
+import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../lib/prices/price-settings.ts';
+import { type TakenPrices, takePrices } from '../../lib/prices/take-prices.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 import { readSavedPrices, savedPricesFile, savePrices } from '../../sidecar/protocol/meter/saved-prices.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { checkHasState } from '../command/state-folder.ts';

@@ -1,11 +1,11 @@
 // Finds the sidecar for the command of `flyball run`: starts one, or joins that of a `flyball serve`.
 
 import { randomBytes } from 'node:crypto';
-import { agentUrl, type ProviderAddress, RUN_ID } from '../../common/agent-env/base-urls.ts';
-import { CALL_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { toProblem } from '../../runtime/problem.ts';
+import { agentUrl, type ProviderAddress, RUN_ID } from '../../lib/agent-env/base-urls.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
 import type { MemberSettings } from '../../sidecar/front-ends/team/settings.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';

@@ -1,7 +1,7 @@
 // LiteLLM, and so aider, reads the address of Gemini from a variable of its own, with the version in it.
 
-import { addressOf, type NamedUpstreams } from '../../common/agent-env/base-urls.ts';
-import { parseUpstreamUrl, type UpstreamUrl } from '../../runtime/name-parsers.ts';
+import { addressOf, type NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
+import { parseUpstreamUrl, type UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 
 const VERSION = /\/v1(?:alpha|beta)?\/*$/;
 const SECOND_ADDRESS = addressOf('gemini', 1);

@@ -3,7 +3,7 @@
 
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { clientOfWord, GEMINI_CLI } from '../../common/agent-env/clients.ts';
+import { clientOfWord, GEMINI_CLI } from '../../lib/agent-env/clients.ts';
 import type { Terminal } from '../command/command.ts';
 import { isOnPath, readText } from './client-command.ts';
 import { programAt } from './started-program.ts';

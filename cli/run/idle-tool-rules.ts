@@ -1,13 +1,13 @@
 // Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
-import { type ProviderAddress, providerOf, standardProviders } from '../../common/agent-env/base-urls.ts';
 import { CALL_KINDS } from '../../core/call/call.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { warnAboutUpstreams } from '../../core/policy/warnings/glob-warnings.ts';
 import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
-import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
+import { type ProviderAddress, providerOf, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { ownServerFlag } from '../../sidecar/protocol/own-server.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';

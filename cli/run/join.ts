@@ -2,17 +2,17 @@
 // it must be on this machine or behind a relay, must be Flyball, and must forward to the same upstreams as before.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { getView } from '../../admin/view-client.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { getView } from '../../lib/admin/view-client.ts';
 import {
   agentUrl,
   type ProviderAddress,
   RUN_ID,
   RUN_PREFIX,
   standardProviders,
-} from '../../common/agent-env/base-urls.ts';
-import { isMap } from '../../core/common/plain-value.ts';
-import { isLoopback } from '../../runtime/loopback.ts';
-import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
+import { type SettingParser, url } from '../../lib/runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';

@@ -2,10 +2,10 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isUsed, type NamedUpstreams, standardProviders } from '../../common/agent-env/base-urls.ts';
-import { setupHintOf } from '../../common/agent-env/clients.ts';
-import { boolean } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
+import { isUsed, type NamedUpstreams, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { setupHintOf } from '../../lib/agent-env/clients.ts';
+import { boolean } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
 import { MEMBER_SETTINGS, memberProblem } from '../../sidecar/front-ends/team/settings.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';

@@ -15,11 +15,11 @@ import {
   usualAddresses,
   usualUrl,
   withLoopback,
-} from '../../common/agent-env/base-urls.ts';
-import { knownEnvironments } from '../../common/agent-env/container-variables.ts';
-import { proxyVariables, withDirectHosts } from '../../common/agent-env/forward-proxy.ts';
-import { withoutNoticeSecrets } from '../../common/notices/notice-settings.ts';
-import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { knownEnvironments } from '../../lib/agent-env/container-variables.ts';
+import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
+import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
+import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 
 const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [

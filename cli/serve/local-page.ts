@@ -1,8 +1,8 @@
 // The web page of `serve` and `run --open`: its settings, its port, and opening the browser.
 
 import { spawn } from 'node:child_process';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { boolean, port, type SettingParser } from '../../runtime/setting-parsers.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { boolean, port, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../command/command.ts';
 import { systemUser } from '../command/system-user.ts';

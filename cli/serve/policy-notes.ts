@@ -5,7 +5,7 @@ import { type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';

@@ -4,7 +4,7 @@
 
 import { appendFileSync, existsSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeFolderSync } from '../../runtime/make-folder.ts';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/observe/records/log-file.ts';
 import type { LogLine } from '../../sidecar/observe/records/log-line.ts';

@@ -1,9 +1,9 @@
 // `flyball serve --policies PATH`: a standalone sidecar for any number of agents.
 
-import { agentUrl, baseUrls, standardProviders } from '../../common/agent-env/base-urls.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
+import { agentUrl, baseUrls, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { SERVER_SETTINGS, serverProblem } from '../../sidecar/front-ends/team/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';

@@ -1,6 +1,6 @@
 // The usage summary that `run` and `serve` print at their end.
 
-import { oneOf } from '../../runtime/setting-parsers.ts';
+import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { renderUsageTable } from '../terminal/usage-table.ts';

@@ -1,8 +1,8 @@
 // `flyball simulate POLICY`: shows what policies would do to the calls of a log, or to a runaway agent.
 
 import type { Policy } from '../../core/policy/policy.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, count, duration, string } from '../../lib/runtime/setting-parsers.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';

@@ -1,7 +1,7 @@
 // Renders a report as terminal text, or as Markdown for a pull request. Client-supplied text may appear only in
 // `quoted` and in the text columns of a table.
 
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';

@@ -1,7 +1,7 @@
 // The prices of a simulation.
 
-import { createClock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { readPriceBook } from '../prices/price-book.ts';
 

@@ -1,10 +1,10 @@
 // The stops of this user on this machine: the stop file, and the running processes that guard their stops.
 
-import { type Admin, ROUTES } from '../../admin/admin.ts';
-import { sendAction } from '../../admin/client.ts';
-import { FullDisk, isOutOfSpace } from '../../common/state-file/full-disk.ts';
 import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
+import { sendAction } from '../../lib/admin/client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';

@@ -6,10 +6,10 @@ import { parseTimestamp } from '../../core/common/timestamp.ts';
 import { MAX_REASON_LENGTH, type Stop, type StopTarget, TARGET_PARTS } from '../../core/policy/stop-rule.ts';
 import { RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
 import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
-import { NAME, name, pairs } from '../../runtime/name-parsers.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
+import { NAME, name, pairs } from '../../lib/runtime/name-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { boolean, duration, string } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../lib/runtime/settings.ts';
 
 const YEAR_MS = 366 * 24 * 3_600_000;
 

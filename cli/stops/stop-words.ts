@@ -4,7 +4,7 @@ import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 
 const MAX_LINE = 2_048;
 

@@ -1,10 +1,10 @@
 // `flyball serve --listen`: puts a gate for other machines in front of the sidecar.
 
 import { hostname } from 'node:os';
-import { getView } from '../../admin/view-client.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { type HostPort, writeHostPort } from '../../runtime/setting-parsers.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { type HostPort, writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import { openMemberAccess } from '../../sidecar/front-ends/team/member-access.ts';
 import { MemberTotals } from '../../sidecar/front-ends/team/member-totals.ts';
 import { createMemberViews } from '../../sidecar/front-ends/team/member-views.ts';

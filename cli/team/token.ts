@@ -2,9 +2,9 @@
 
 import { type KeyObject, randomUUID } from 'node:crypto';
 import { CLEAN_ID } from '../../core/call/call.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { count, string } from '../../runtime/setting-parsers.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { count, string } from '../../lib/runtime/setting-parsers.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
 import { toPrivateKey } from '../../sidecar/front-ends/team/pem-files.ts';
 import { type Command, EXIT } from '../command/command.ts';
 

@@ -2,9 +2,9 @@
 
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
+import { createLog, type Log } from '../../lib/runtime/log.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { createOperatorLog } from '../../operator/operator-log.ts';
-import { createLog, type Log } from '../../runtime/log.ts';
-import { toPrintable } from '../../runtime/printable.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { writerOf } from './terminal-writer.ts';
 

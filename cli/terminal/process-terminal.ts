@@ -2,7 +2,7 @@
 // agent.
 
 import { createInterface } from 'node:readline';
-import type { LogLevel } from '../../runtime/log.ts';
+import type { LogLevel } from '../../lib/runtime/log.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 

@@ -1,7 +1,7 @@
 // Renders text tables. Cells may contain client-supplied names, so every cell is made printable. A table that is too
 // wide is rearranged, and no cell is cut.
 
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { fillLines, wrapLine } from '../command/wrap.ts';
 

@@ -1,6 +1,6 @@
 // Writes the log to a Terminal.
 
-import type { LineWriter } from '../../runtime/line-writer.ts';
+import type { LineWriter } from '../../lib/runtime/line-writer.ts';
 import type { Terminal } from '../command/command.ts';
 
 /** Sends log lines through the terminal, so that they are buffered whenever its other messages are. */

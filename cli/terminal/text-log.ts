@@ -1,7 +1,7 @@
 // The log as sentences, for a person at a terminal.
 
-import { type ErrorDescription, type Log, toLog } from '../../runtime/log.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { type ErrorDescription, type Log, toLog } from '../../lib/runtime/log.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { Terminal } from '../command/command.ts';
 
 const MAX_MESSAGE = 4_096;

@@ -3,7 +3,7 @@
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
-import { toPrintable } from '../../runtime/printable.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';

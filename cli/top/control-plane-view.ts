@@ -1,9 +1,9 @@
 // Queries all control replicas and merges their views into one view of the control plane.
 
-import { getView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
+import { getView } from '../../lib/admin/view-client.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { LeaseView, SharesView, ShareView } from '../../operator/shares-view.ts';
 import { LONG_MS, longMissing } from './missing-sidecars.ts';

@@ -3,8 +3,8 @@
 import { toUsd } from '../../core/call/usd.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
-import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';

@@ -1,10 +1,10 @@
 // `flyball top`: shows the current agents and the usage of limits, for one sidecar or for the control plane.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { getView } from '../../admin/view-client.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import { boolean, url, urls } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf } from '../../runtime/settings.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import { boolean, url, urls } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import type { TopView } from '../../sidecar/observe/views/top-view.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';

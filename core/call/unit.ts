@@ -2,7 +2,7 @@
 //
 // To add a unit, change these places. `tsc -b` reports those marked *. It misses the others.
 // 1. Here: add it to VECTOR_UNITS. In UNIT_INDEX*, give it the position VECTOR_LENGTH, then raise VECTOR_LENGTH by one.
-// 2. Name it: UNIT_LABELS* (core/denial/unit-label.ts) and UNITS* (page/browser/words/amounts.ts).
+// 2. Name it: UNIT_LABELS* (core/denial/unit-label.ts) and UNITS* (web/browser/words/amounts.ts).
 // 3. Give it a reason in RATE_REASONS* (core/decide/deny.ts). A new reason also goes into REASONS*
 //    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
 // 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual use: `actualOf`
@@ -19,7 +19,7 @@
 //
 // `flyball simulate` and `flyball suggest` read use from the decision log. To support the unit there, log it
 // (sidecar/observe/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/.
-// The wire format has room for 32 positions (COST_BLOCK in wire/report-message.ts).
+// The wire format has room for 32 positions (COST_BLOCK in lib/wire/report-message.ts).
 
 /**
  * The units that have a position in a cost vector. Amounts are whole numbers:

@@ -6,7 +6,7 @@ import { parseCustomValues } from '../call/custom-parts.ts';
 import { parseJsonText } from '../common/json-text.ts';
 import { type CustomColumn, OTHERS } from './hour-sum.ts';
 
-/** The longest text that admin/view-client.ts leaves whole. */
+/** The longest text that lib/admin/view-client.ts leaves whole. */
 const MAX_COLUMN = 1_024;
 
 export function columnOf(part: string): CustomColumn {

@@ -1,18 +1,18 @@
 // Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
-import type { ApprovalService } from '../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, AskedBudget } from '../../core/approvals/approval.ts';
 import { parseQuestion } from '../../core/approvals/parse-approval.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
+import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import {
   type ApprovalReply,
   ApprovalReplySchema,
   type ApprovalRequest,
 } from '../../proto/gen/flyball/v1/approval_pb.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
 const CLAIM = /^[\w-]{16,64}$/;

@@ -3,11 +3,11 @@
 //   books/NAMESPACE                    the requests of one namespace; without one, those about budgets of the cluster
 //   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
 
-import type { ApprovalStore } from '../../admin/approval-keeper.ts';
 import type { Approval } from '../../core/approvals/approval.ts';
 import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../core/approvals/budget-question.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
+import type { ApprovalStore } from '../../lib/admin/approval-keeper.ts';
 import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';

@@ -2,9 +2,9 @@
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { postWebhook, type WebhookResult } from '../../runtime/webhook.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { postWebhook, type WebhookResult } from '../../lib/runtime/webhook.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { EtcdApprovalStore } from './etcd-approval-store.ts';
 import type { WebhookSigner } from './webhook-signer.ts';

@@ -2,18 +2,18 @@
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { toAnswerer } from '../../admin/admin.ts';
-import { ApprovalKeeper, type KeeperParts } from '../../admin/approval-keeper.ts';
 import type { Approval } from '../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { closeServer } from '../../runtime/close-server.ts';
-import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import { listen } from '../../runtime/listen.ts';
-import type { Log } from '../../runtime/log.ts';
-import { createServer } from '../../runtime/node-http.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { writeHostPort } from '../../runtime/setting-parsers.ts';
+import { toAnswerer } from '../../lib/admin/admin.ts';
+import { ApprovalKeeper, type KeeperParts } from '../../lib/admin/approval-keeper.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { closeServer } from '../../lib/runtime/close-server.ts';
+import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
+import { listen } from '../../lib/runtime/listen.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { createServer } from '../../lib/runtime/node-http.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import type { Store } from '../store/store.ts';

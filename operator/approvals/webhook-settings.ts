@@ -1,7 +1,7 @@
 // The settings of the webhook for approvals.
 
-import { hostPort, string, url } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { hostPort, string, url } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 export const WEBHOOK_SETTINGS = {
   approvalUrl: {

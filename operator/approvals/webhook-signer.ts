@@ -2,12 +2,12 @@
 
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import type { Clock } from '../../runtime/clock.ts';
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
-import { signWebhook, toSignatures } from '../../runtime/webhook.ts';
-import { parseWebhookKeys } from '../../runtime/webhook-keys.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
+import { signWebhook, toSignatures } from '../../lib/runtime/webhook.ts';
+import { parseWebhookKeys } from '../../lib/runtime/webhook-keys.ts';
 
 /** The largest accepted difference between a message's timestamp and this clock. */
 const TOLERANCE_S = 300;

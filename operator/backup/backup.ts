@@ -1,8 +1,8 @@
 // A backup of Flyball's keys in etcd, and its file format: a header line, then one line for each key.
 
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { digestOf } from '../../wire/digest.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';

@@ -17,8 +17,8 @@ import { SLACK } from '../../core/lease/protocol/share-messages.ts';
 import { isLeasable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
 import {

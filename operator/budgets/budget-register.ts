@@ -14,7 +14,7 @@ import {
   parseBudgetRecord,
 } from '../../core/budgets/budget-action.ts';
 import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/budgets/write-off.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import {
   isAsRead,

@@ -1,10 +1,10 @@
 // Applies the pending budget changes in the register whose budgets this replica owns.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { AdminListener } from '../../admin/admin-event.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { AdminListener } from '../../lib/admin/admin-event.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';

@@ -6,9 +6,9 @@ import { toGiveBackWords, type WriteOff } from '../../core/budgets/write-off.ts'
 import type { LostShare } from '../../core/lease/owner/held-share.ts';
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { digestOf } from '../../wire/digest.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import type { BudgetRegister } from './budget-register.ts';
 
 export type WriteOffOptions = {

@@ -2,10 +2,10 @@
 
 import { create } from '@bufbuild/protobuf';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { readDraw, toChunkMessage } from '../../lib/wire/draw-message.ts';
+import type { Handlers } from '../../lib/wire/service-definition.ts';
 import { type ControlService, DrawResponseSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { readDraw, toChunkMessage } from '../../wire/draw-message.ts';
-import type { Handlers } from '../../wire/service-definition.ts';
 
 /** A replica of a hub. */
 export type DrawServer = {

@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
 import { Client, status } from '@grpc/grpc-js';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
+import type { Log, LogFields } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { CHANNEL_OPTIONS, readCertificates } from '../../lib/wire/channel.ts';
+import { readDrawReply, toChunkMessage } from '../../lib/wire/draw-message.ts';
+import { toDefinition } from '../../lib/wire/service-definition.ts';
 import {
   ControlService,
   DrawRequestSchema,
   type DrawResponse,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { toConnectionError } from '../../runtime/grpc-connection-error.ts';
-import type { Log, LogFields } from '../../runtime/log.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { CHANNEL_OPTIONS, readCertificates } from '../../wire/channel.ts';
-import { readDrawReply, toChunkMessage } from '../../wire/draw-message.ts';
-import { toDefinition } from '../../wire/service-definition.ts';
 import type { HubSettings } from './hub-settings.ts';
 
 const DRAW = toDefinition(ControlService.method.draw);

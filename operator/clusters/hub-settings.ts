@@ -1,7 +1,7 @@
 // The settings that make a control plane a hub, or a cluster that draws from one.
 
-import { type SettingParser, string, url } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { type SettingParser, string, url } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 const NAMES: SettingParser<readonly string[]> = {
   ...string('NAME,...'),

@@ -1,7 +1,7 @@
 // Converts the flags of an etcd member to a configuration file. The etcd image has no shell, so only a file can pass it
 // values that are computed at startup.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 
 /** Values by name, without the dashes. */
 export type MemberFlags = ReadonlyMap<string, string>;

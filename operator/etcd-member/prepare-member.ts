@@ -11,9 +11,9 @@ import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../core/common/plain-value.ts';
-import { listen } from '../../runtime/listen.ts';
-import type { Log } from '../../runtime/log.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { listen } from '../../lib/runtime/listen.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { type CallTerms, EtcdClient } from '../store/etcd-client.ts';
 import { type ClusterState, flagOf, type MemberFlags } from './member-flags.ts';
 

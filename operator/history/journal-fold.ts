@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
-import { inSteps } from '../../runtime/in-steps.ts';
+import { inSteps } from '../../lib/runtime/in-steps.ts';
 import { isAsRead, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import {
   ENDS_PREFIX,

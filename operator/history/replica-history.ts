@@ -2,9 +2,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { weightOf } from '../../core/history/coarse-sums.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { MAX_REPORT_ROWS, type ReceivedUsage, withinReach } from '../../wire/usage-message.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { MAX_REPORT_ROWS, type ReceivedUsage, withinReach } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
 import { addToJournal, type TakenReport } from './journal.ts';

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { equalShare } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
-import { MAX_AGE_MS } from '../../wire/usage-message.ts';
+import { MAX_AGE_MS } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
 /**

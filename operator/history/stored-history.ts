@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AMOUNTS, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { Reading, Store } from '../store/store.ts';
 import {
   ENDS_PREFIX,

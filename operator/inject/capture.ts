@@ -6,8 +6,8 @@ import {
   POD_HOOK_FOLDER,
   trustVariables,
   tunnelVariables,
-} from '../../common/agent-env/capture-variables.ts';
-import { CAPTURE_PORT } from '../../common/agent-env/ports.ts';
+} from '../../lib/agent-env/capture-variables.ts';
+import { CAPTURE_PORT } from '../../lib/agent-env/ports.ts';
 import type { Environment } from './container-environment.ts';
 import { directHostVariables, findProxyProblem } from './forward-proxy.ts';
 import type { InjectionSettings } from './injection-settings.ts';

@@ -7,9 +7,9 @@ import {
   type NamedUpstreams,
   type ProviderAddress,
   withLoopback,
-} from '../../common/agent-env/base-urls.ts';
-import { setupHintOf } from '../../common/agent-env/clients.ts';
-import { CALL_PORT, GRPC_PORT } from '../../common/agent-env/ports.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { setupHintOf } from '../../lib/agent-env/clients.ts';
+import { CALL_PORT, GRPC_PORT } from '../../lib/agent-env/ports.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { namedVariables } from './own-variables.ts';
 import type { Container } from './pod.ts';

@@ -6,9 +6,9 @@ import {
   isOverriddenUnnamed,
   isUsed,
   type ProviderAddress,
-} from '../../common/agent-env/base-urls.ts';
-import { containerVariable } from '../../common/agent-env/container-variables.ts';
-import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { containerVariable } from '../../lib/agent-env/container-variables.ts';
+import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import { type CapturePlan, nativeVariables, withHooks } from './capture.ts';
 import {
   governedVariables,

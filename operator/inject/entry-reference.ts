@@ -1,7 +1,7 @@
 // An entry of a Secret or of a ConfigMap, as annotations name it: NAME or NAME/ENTRY.
 
-import { pairs } from '../../runtime/name-parsers.ts';
-import type { SettingParser } from '../../runtime/setting-parsers.ts';
+import { pairs } from '../../lib/runtime/name-parsers.ts';
+import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 
 /** Without `entry`, the default entry is meant. */
 export type EntryReference = { readonly name: string; readonly entry: string | undefined };

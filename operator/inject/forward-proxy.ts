@@ -1,6 +1,6 @@
 // The variables that send a container's calls to all other hosts through the sidecar.
 
-import { proxyVariables, withDirectHosts } from '../../common/agent-env/forward-proxy.ts';
+import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import { type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
 import { ownProxy } from './own-variables.ts';
 import type { Container } from './pod.ts';

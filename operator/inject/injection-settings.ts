@@ -1,10 +1,10 @@
 // The settings that an installation applies to every injected sidecar.
 
-import type { ProviderAddress } from '../../common/agent-env/base-urls.ts';
-import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { count, oneOf, string, urls } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import { OTLP_SETTINGS } from '../../lib/runtime/otlp/otlp-settings.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { count, oneOf, string, urls } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { quantity } from './quantity.ts';
 
 export const INJECTION_SETTINGS = {

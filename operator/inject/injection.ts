@@ -1,12 +1,12 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
   upstreamProblem,
-} from '../../common/agent-env/base-urls.ts';
-import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
+} from '../../lib/agent-env/base-urls.ts';
 import { type AgentNames, agentNamesOf } from './agent-name.ts';
 import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';

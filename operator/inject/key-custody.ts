@@ -1,6 +1,6 @@
 // Mounts provider keys into the sidecar alone. The other containers get a placeholder.
 
-import type { ProviderAddress } from '../../common/agent-env/base-urls.ts';
+import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import type { EntryReference } from './entry-reference.ts';
 import type { Container, Volume } from './pod.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';

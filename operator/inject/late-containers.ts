@@ -1,8 +1,8 @@
 // Governs containers that another webhook adds after injection. The API server calls Flyball's webhook once more then.
 // The sidecar in the pod says what was decided the first time, and no earlier container's address or key changes.
 
-import { type ProviderAddress, providersBeside } from '../../common/agent-env/base-urls.ts';
-import { POD_HOOK_FOLDER } from '../../common/agent-env/capture-variables.ts';
+import { type ProviderAddress, providersBeside } from '../../lib/agent-env/base-urls.ts';
+import { POD_HOOK_FOLDER } from '../../lib/agent-env/capture-variables.ts';
 import type { CapturePlan } from './capture.ts';
 import { type ContainerPatches, ContainerVariables, patchContainers, placesOf } from './container-patches.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';

@@ -6,9 +6,9 @@ import {
   type ProviderAddress,
   rootOf,
   type Variables,
-} from '../../common/agent-env/base-urls.ts';
-import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
-import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
+import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
 /** The value of a variable, or a reference to it. */

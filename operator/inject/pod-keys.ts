@@ -1,13 +1,13 @@
 // The labels and annotations with which a pod configures its sidecar. All of them are declared here.
 
-import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../common/agent-env/call-settings.ts';
 import { spellSetting } from '../../core/common/spelling.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
-import { name, upstreams } from '../../runtime/name-parsers.ts';
-import { boolean, bytes, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
-import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
-import { describeFix } from '../../runtime/settings.ts';
+import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../lib/agent-env/call-settings.ts';
+import { name, upstreams } from '../../lib/runtime/name-parsers.ts';
+import { boolean, bytes, oneOf, type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingRow, SettingsOf } from '../../lib/runtime/settings.ts';
+import { describeFix } from '../../lib/runtime/settings.ts';
 import { configMapEntry, secretEntries } from './entry-reference.ts';
 import { INJECTION_SETTINGS } from './injection-settings.ts';
 import type { EnvVariable, Pod } from './pod.ts';

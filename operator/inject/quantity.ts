@@ -1,6 +1,6 @@
 // Parses and formats Kubernetes quantities.
 
-import type { SettingParser } from '../../runtime/setting-parsers.ts';
+import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 
 /** The resources that a sidecar requests. Amounts are whole numbers: millicores and bytes. */
 export const COMPUTE_RESOURCES = ['cpu', 'memory'] as const;

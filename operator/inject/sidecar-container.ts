@@ -1,6 +1,6 @@
 // The sidecar container and its two volumes: one with its credentials for the control plane, and one for its state.
 
-import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
+import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import type { EnvVariable } from './pod.ts';
 

@@ -1,7 +1,7 @@
 // The metrics that an operator has in addition to those of a replica. `make generate` writes docs/reference/metrics.md
 // from this table. The webhook metrics use the names that common operator dashboards expect.
 
-import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
+import type { Instruments, MetricsTable } from '../../lib/runtime/instruments.ts';
 
 export const OPERATOR_METRICS = {
   webhookRequests: {

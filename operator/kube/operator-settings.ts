@@ -1,9 +1,9 @@
 // The settings of an operator, except those for etcd, the API server and injection.
 
-import { NOTICE_SETTINGS, type NoticeSettings } from '../../common/notices/notice-settings.ts';
-import { PRICE_SETTINGS } from '../../common/prices/price-settings.ts';
-import { hostPort, longText, string } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { NOTICE_SETTINGS, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../../lib/prices/price-settings.ts';
+import { hostPort, longText, string } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { mapOf } from '../../core/common/plain-value.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { CA_CONFIG_MAP } from '../inject/sidecar-container.ts';
 import { ADMIN_REQUEST_PLURAL } from './admin/admin-request.ts';
 import { uninstallHookOf } from './admission/uninstall-admission.ts';

@@ -1,12 +1,12 @@
 // Starts an operator: a control plane replica with the policies and sidecars of a cluster, plus the admission webhooks.
 // ../policy-flow.ts has the path of a policy from `kubectl apply` to the sidecars.
 
-import { type Clock, createClock } from '../../runtime/clock.ts';
-import { createInstruments } from '../../runtime/instruments.ts';
-import { createLifecycle, type Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log } from '../../runtime/log.ts';
-import type { OtlpSettings } from '../../runtime/otlp/otlp-settings.ts';
-import { createTelemetry, type Telemetry } from '../../runtime/telemetry.ts';
+import { type Clock, createClock } from '../../lib/runtime/clock.ts';
+import { createInstruments } from '../../lib/runtime/instruments.ts';
+import { createLifecycle, type Lifecycle } from '../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import type { OtlpSettings } from '../../lib/runtime/otlp/otlp-settings.ts';
+import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { InstallationStore } from '../membership/installation-store.ts';
 import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
@@ -229,8 +229,8 @@ export async function exportOwnMetrics(
   { clock, log, lifecycle }: { readonly clock: Clock; readonly log: Log; readonly lifecycle: Lifecycle },
 ): Promise<void> {
   if (injection.otlpEndpoint === undefined || injection.otlpSignals === 'traces') return;
-  const { Collector } = await import('../../runtime/otlp/collector.ts');
-  const { exportMetrics } = await import('../../runtime/otlp/metric-export.ts');
+  const { Collector } = await import('../../lib/runtime/otlp/collector.ts');
+  const { exportMetrics } = await import('../../lib/runtime/otlp/metric-export.ts');
   const reporter = { 'service.name': 'flyball-operator', 'flyball.pod': settings.name };
   const collector = new Collector(injection.otlpEndpoint, reporter, log);
   const end = exportMetrics(collector, [telemetry], clock);

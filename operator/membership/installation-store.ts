@@ -4,8 +4,8 @@
 // - A replica that has seen another id never uses the store again. A restore deletes the id while the owner is stopped,
 //   and a refused replica must not take the restored data.
 
-import type { Log } from '../../runtime/log.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type {
   Reading,
   Store,

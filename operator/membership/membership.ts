@@ -3,8 +3,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import {
   allSupportShares,

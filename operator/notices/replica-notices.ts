@@ -1,15 +1,15 @@
 // The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
 
-import { observeBudgetUse } from '../../common/notices/notice-metrics.ts';
-import { NoticeSender } from '../../common/notices/notice-sender.ts';
-import { hasReceivers, type NoticeSettings } from '../../common/notices/notice-settings.ts';
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log } from '../../runtime/log.ts';
+import { observeBudgetUse } from '../../lib/notices/notice-metrics.ts';
+import { NoticeSender } from '../../lib/notices/notice-sender.ts';
+import { hasReceivers, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import { StopRegister } from '../stops/stop-register.ts';

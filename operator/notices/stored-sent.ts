@@ -1,8 +1,8 @@
 // Records the notices that replicas have sent, in etcd below /flyball/v1/notices/. Each notice has a key that holds
 // `sent`. While a replica is sending it, the key holds the wall-clock time at which that claim expires.
 
-import { CLAIM_MS, type NoticeClaim, type SentNotices } from '../../common/notices/sent-notices.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import { CLAIM_MS, type NoticeClaim, type SentNotices } from '../../lib/notices/sent-notices.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
 
 export const NOTICES_PREFIX = `${KEY_PREFIX}v1/notices/`;

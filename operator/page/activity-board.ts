@@ -1,7 +1,7 @@
 // The current activity of the agents of connected sidecars. Each sidecar reports to every replica, so it is not stored.
 
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import { MAX_DECISIONS, readActivity } from '../../wire/activity-message.ts';
+import { MAX_DECISIONS, readActivity } from '../../lib/wire/activity-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
 /** The most characters of all reports together, and the overhead counted for each report. */

@@ -1,9 +1,9 @@
 // Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
-import type { Admin } from '../../admin/admin.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
-import type { PageSource } from '../../page/server/page-source.ts';
-import { readUsage } from '../../wire/usage-message.ts';
+import type { Admin } from '../../lib/admin/admin.ts';
+import { readUsage } from '../../lib/wire/usage-message.ts';
+import type { PageSource } from '../../web/server/page-source.ts';
 import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';

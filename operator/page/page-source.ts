@@ -1,6 +1,5 @@
 // The queries and actions of the web page at a replica.
 
-import type { ReplicaAdmin } from '../../admin/admin.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
@@ -10,8 +9,9 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
 import type { MostUsed } from '../../core/view/limit-view.ts';
-import type { PageSource } from '../../page/server/page-source.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { ReplicaAdmin } from '../../lib/admin/admin.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { PageSource } from '../../web/server/page-source.ts';
 import { entriesOf } from '../registry/audit-log.ts';
 import { AUDIT_PREFIX, type PolicyChange } from '../registry/registry-layout.ts';
 import type { ReplicaState } from '../replica-state.ts';

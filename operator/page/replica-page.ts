@@ -1,13 +1,13 @@
 // Serves the page of a replica.
 
-import type { PageAccess } from '../../page/server/access.ts';
-import { createPageServer } from '../../page/server/page-server.ts';
-import type { PageSource } from '../../page/server/page-source.ts';
-import { createClock } from '../../runtime/clock.ts';
-import type { PrivateRoutes } from '../../runtime/health-server.ts';
-import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log } from '../../runtime/log.ts';
-import type { HostPort } from '../../runtime/setting-parsers.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import type { PrivateRoutes } from '../../lib/runtime/health-server.ts';
+import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import type { HostPort } from '../../lib/runtime/setting-parsers.ts';
+import type { PageAccess } from '../../web/server/access.ts';
+import { createPageServer } from '../../web/server/page-server.ts';
+import type { PageSource } from '../../web/server/page-source.ts';
 
 export type ReplicaPage = {
   readonly address: HostPort;

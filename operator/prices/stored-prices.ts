@@ -1,9 +1,9 @@
 // New list prices for all sidecars. One replica fetches them, and all replicas pass on what the store has.
 
-import { fetchDaily, type PriceKeeper, RETRY_MS } from '../../common/prices/daily-prices.ts';
-import { compressPrices, decompressPrices, type PriceUpdate } from '../../common/prices/price-update.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
+import { fetchDaily, type PriceKeeper, RETRY_MS } from '../../lib/prices/daily-prices.ts';
+import { compressPrices, decompressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 

@@ -1,7 +1,7 @@
 // Exports and verifies the audit log of the registry. Each line is a stored value: the audit entries in order, the
 // documents that they name, and the head. So an exported file proves as much as etcd itself.
 
-import { digestOf } from '../../wire/digest.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import type { Store } from '../store/store.ts';
 import {
   type AuditEntry,

@@ -4,9 +4,9 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import { DocumentCache } from '../../core/policy/document-cache.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy, PolicyProblem } from '../../core/policy/policy.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { atOnce, type Steps } from '../../runtime/slices.ts';
-import { digestOf } from '../../wire/digest.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { atOnce, type Steps } from '../../lib/runtime/slices.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
 /** The size limit of one policy. A write to etcd is bounded, and carries more than the policy. */

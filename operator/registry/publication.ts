@@ -1,9 +1,9 @@
 // Plans the etcd writes that publish a set of policies.
 
 import { toSidecarDocuments } from '../../core/policy/sidecar-documents.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { digestOf } from '../../wire/digest.ts';
-import { MAX_POLICIES_BYTES, sizeOf } from '../../wire/policies-message.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
+import { MAX_POLICIES_BYTES, sizeOf } from '../../lib/wire/policies-message.ts';
 import type { StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import type { PolicyDocument } from './policy-document.ts';

@@ -3,10 +3,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import type { Steps } from '../../runtime/slices.ts';
-import { digestOf } from '../../wire/digest.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import type { Steps } from '../../lib/runtime/slices.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
 import {
   DocumentReader,

@@ -1,8 +1,8 @@
 // Reads the registry and verifies it. Documents and entries must match their digests, and the registry must be the same
 // as at the last read, or a later state of it. So an etcd that was restored, emptied or edited is rejected.
 
-import { Problem } from '../../runtime/problem.ts';
-import { digestOf } from '../../wire/digest.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import type { Store, StoreEntry } from '../store/store.ts';
 import {
   type AuditEntry,

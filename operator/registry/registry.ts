@@ -1,8 +1,8 @@
 // The registry: the active policies and their audit log, in etcd. registry-layout.ts describes the keys.
 
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../runtime/clock.ts';
-import { toProblem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
 import { isAsRead, type Store, type WriteCondition } from '../store/store.ts';
 import type { PolicyDocument } from './policy-document.ts';
 import { planPublication } from './publication.ts';

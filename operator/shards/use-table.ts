@@ -8,7 +8,7 @@ import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';

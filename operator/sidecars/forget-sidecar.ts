@@ -1,7 +1,7 @@
 // Serves `flyball forget`: resolves a name to one sidecar instance, and declares it dead to all replicas through the
 // store.
 
-import type { ClockReading } from '../../runtime/clock.ts';
+import type { ClockReading } from '../../lib/runtime/clock.ts';
 import type { Store } from '../store/store.ts';
 import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';
 import { forgottenKey, readRegisters } from './register-layout.ts';

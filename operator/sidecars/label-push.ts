@@ -1,7 +1,7 @@
 // Sends each sidecar the labels of its pod and namespace. They come from watches that the replica has anyway, so no pod
 // costs a watch or a request.
 
-import type { PodLabels } from '../../wire/pod-labels.ts';
+import type { PodLabels } from '../../lib/wire/pod-labels.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
 

@@ -1,8 +1,8 @@
 // Sends the newest policies to every connected sidecar. Policies may be large and readers slow, so the bytes in flight
 // are bounded. A sidecar that does not read loses its stream.
 
+import { type PolicyRevision, toPoliciesMessage } from '../../lib/wire/policies-message.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { type PolicyRevision, toPoliciesMessage } from '../../wire/policies-message.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
 /** The most bytes of policies in flight to all sidecars together. One copy is always allowed. */

@@ -3,7 +3,7 @@
 // A disconnected sidecar keeps using its fallback allowance, so every replica must remember it. And when one replica
 // knows that a sidecar is dead, the others must learn it.
 
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Store } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';

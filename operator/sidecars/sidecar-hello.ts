@@ -3,9 +3,9 @@
 import { CLEAN_ID } from '../../core/call/call.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readId, readWhole } from '../../lib/wire/field.ts';
 import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { readId, readWhole } from '../../wire/field.ts';
 
 /** One run of a sidecar. */
 export type SidecarIdentity = {

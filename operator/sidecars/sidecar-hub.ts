@@ -1,22 +1,22 @@
 // All sidecars that are connected to this replica. Sends them policies, labels, stops and owners, and routes
 // their reports.
 
-import type { ApprovalService } from '../../admin/approval-keeper.ts';
-import { compressPrices, type PriceUpdate } from '../../common/prices/price-update.ts';
 import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
 import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
+import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
+import { compressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
+import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
+import { toReplyMessage } from '../../lib/wire/reply-message.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
-import type { Log } from '../../runtime/log.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { AppliedLabels } from '../../wire/pod-labels.ts';
-import type { PodTraffic } from '../../wire/pod-traffic.ts';
-import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';

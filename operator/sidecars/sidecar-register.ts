@@ -4,11 +4,11 @@
 // No owner grants anything to an unregistered sidecar. So a new owner knows whose reports it needs to learn the usage.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Clock, readClock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { toProblem } from '../../runtime/problem.ts';
-import type { AppliedLabels } from '../../wire/pod-labels.ts';
-import type { PodTraffic } from '../../wire/pod-traffic.ts';
+import { type Clock, readClock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
+import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
+import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import type { Store, StoreChange } from '../store/store.ts';
 import {

@@ -8,6 +8,13 @@ import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.t
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { NOTICED_RULES, type RunawayReport } from '../../core/notices/runaway-notices.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { readList, readWhole } from '../../lib/wire/field.ts';
+import { type AppliedLabels, readAppliedLabels } from '../../lib/wire/pod-labels.ts';
+import { type PodTraffic, readTraffic } from '../../lib/wire/pod-traffic.ts';
+import { checkFields, readReport } from '../../lib/wire/report-message.ts';
+import { encodeOnce, type Received } from '../../lib/wire/service-definition.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import {
   type ConnectRequest,
@@ -18,13 +25,6 @@ import {
   type Runaway,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { readList, readWhole } from '../../wire/field.ts';
-import { type AppliedLabels, readAppliedLabels } from '../../wire/pod-labels.ts';
-import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
-import { checkFields, readReport } from '../../wire/report-message.ts';
-import { encodeOnce, type Received } from '../../wire/service-definition.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
 import type { TurnQueue, Worker } from './turn-queue.ts';

@@ -1,11 +1,11 @@
 // Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
 // stops.
 
-import type { AdminListener } from '../../admin/admin-event.ts';
 import { type Quarantine, toQuarantineAction } from '../../core/runaways/quarantine.ts';
 import { activeAt, isSameTarget } from '../../core/stops/stop-action.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { AdminListener } from '../../lib/admin/admin-event.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 
 /** The most active quarantines of one namespace. Also the most that wait to be stored, of all namespaces. */

@@ -3,7 +3,6 @@
 // Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
 // stop hold everywhere without etcd. It writes the stop as soon as there is room.
 
-import { checkProtection } from '../../admin/rights.ts';
 import {
   activeAt,
   applyAction,
@@ -12,8 +11,9 @@ import {
   type StopAction,
 } from '../../core/stops/stop-action.ts';
 import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { toProblem } from '../../runtime/problem.ts';
+import { checkProtection } from '../../lib/admin/rights.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
 import type { Store } from '../store/store.ts';
 import { type ActionOutcome, MAX_STOPS, StopRegister } from './stop-register.ts';
 

@@ -5,7 +5,6 @@
 //
 // Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
 
-import { checkProtection } from '../../admin/rights.ts';
 import {
   applyAction,
   hasEffect,
@@ -15,7 +14,8 @@ import {
   toActionData,
 } from '../../core/stops/stop-action.ts';
 import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import { checkProtection } from '../../lib/admin/rights.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 

@@ -2,9 +2,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type CallOptions, InterceptingCall, status } from '@grpc/grpc-js';
-import { toConnectionError } from '../../runtime/grpc-connection-error.ts';
-import { toPrintable } from '../../runtime/printable.ts';
-import { Problem, type ProblemCode } from '../../runtime/problem.ts';
+import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 
 /** The members of etcd, and the credentials for it. */

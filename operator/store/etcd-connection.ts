@@ -13,8 +13,8 @@ import {
   WatchClient,
 } from 'etcd3';
 import { Host } from 'etcd3/lib/connection-pool.js';
-import { createTlsChannel, type TlsFiles } from '../../runtime/grpc-tls.ts';
-import type { Secret } from '../../runtime/secret.ts';
+import { createTlsChannel, type TlsFiles } from '../../lib/runtime/grpc-tls.ts';
+import type { Secret } from '../../lib/runtime/secret.ts';
 
 /** The credentials for etcd, and the CA that verifies it. */
 export type EtcdAccess = {

@@ -3,8 +3,8 @@
 
 import type { CallOptions } from '@grpc/grpc-js';
 import type { ILeaseKeepAliveResponse } from 'etcd3';
-import { type Clock, type ClockReading, readClock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { type Clock, type ClockReading, readClock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import type { EtcdConnection } from './etcd-connection.ts';
 import type { StoreLease } from './store.ts';

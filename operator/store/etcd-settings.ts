@@ -1,9 +1,9 @@
 // The settings for etcd. The settings reader, `--help` and docs/reference/command-line.md#settings are generated from this table.
 
-import { Problem } from '../../runtime/problem.ts';
-import { type SettingParser, secret, string, urls } from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
-import { readTextFileSync } from '../../runtime/text-file.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { type SettingParser, secret, string, urls } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
+import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 import type { EtcdAddress } from './etcd-client.ts';
 import { KEY_PREFIX } from './store.ts';
 

@@ -1,8 +1,8 @@
 // The store of the control plane: etcd, 3.4 or later.
 
 import type { ICompare, IRequestOp } from 'etcd3';
-import type { Clock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { rangeOf, readRange } from './etcd-range.ts';

@@ -1,8 +1,8 @@
 // An in-memory store, for tests and for a control plane without persistence.
 
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import {
   MAX_WRITE_BYTES,

@@ -1,7 +1,7 @@
 // Keeps the writes of one writer in order. An unanswered write may still be applied much later. So each write updates a
 // sequence key that the next one checks, and a late write fails its condition.
 
-import { Problem, toProblem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { Reading, Store, StoreChange, WriteCondition, Written } from './store.ts';
 import { toWriteParts } from './write-parts.ts';
 

@@ -11,8 +11,8 @@ import {
   type StoreSize,
   type TaskStore,
 } from '../../core/tasks/task-store.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { MAX_WRITE_CHANGES, type Store, type StoreChange, type WriteCondition } from '../store/store.ts';
 import {
   keyOf,

@@ -4,14 +4,14 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { parseTask } from '../../core/tasks/parse-task.ts';
 import { CALLER_ID, TASK_ID, type TaskKey } from '../../core/tasks/task.ts';
 import type { StoredTask, TaskStore } from '../../core/tasks/task-store.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { readWhole } from '../../lib/wire/field.ts';
 import {
   type PutTask,
   type TaskStoreReply,
   TaskStoreReplySchema,
   type TaskStoreRequest,
 } from '../../proto/gen/flyball/v1/task_store_pb.ts';
-import { Problem, toProblem } from '../../runtime/problem.ts';
-import { readWhole } from '../../wire/field.ts';
 import type { SharedTasks } from './shared-tasks.ts';
 
 type TaskReplyFields = MessageInitShape<typeof TaskStoreReplySchema>;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { BuildOptions, Plugin } from 'rolldown';
 
 const ROOT = join(import.meta.dirname, '../..');
-const SOURCE = join(ROOT, 'page/browser');
+const SOURCE = join(ROOT, 'web/browser');
 /** In the order of the cascade. */
 const STYLES = ['base', 'header', 'overview', 'tables', 'dialogs'];
 const LICENCES =

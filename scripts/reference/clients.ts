@@ -1,7 +1,7 @@
 // The tables of docs/reference/errors.md about clients: what differs from the default, and what real packages did.
 
 import { readFileSync } from 'node:fs';
-import { CLIENTS, type Client } from '../../common/agent-env/clients.ts';
+import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 import { code, type Sections, table } from './markdown.ts';
 
 /** The situations that a client is tested in, by column name. */

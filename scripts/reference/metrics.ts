@@ -1,8 +1,8 @@
 // The tables of docs/reference/metrics.md.
 
+import { MAX_SERIES, type MetricDefinition, OTHER } from '../../lib/runtime/metric-definition.ts';
 import { OPERATOR_METRICS } from '../../operator/kube/metrics.ts';
 import { CONTROL_METRICS } from '../../operator/metrics.ts';
-import { MAX_SERIES, type MetricDefinition, OTHER } from '../../runtime/metric-definition.ts';
 import { METRICS } from '../../sidecar/call/metrics.ts';
 import { code, type Sections, table } from './markdown.ts';
 

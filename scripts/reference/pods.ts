@@ -1,7 +1,7 @@
 // The tables of docs/reference/pods.md.
 
+import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import { POD_KEYS, type PodKey } from '../../operator/inject/pod-keys.ts';
-import type { SettingsTable } from '../../runtime/settings.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { SETTINGS_IN_CLUSTER, type WayInCluster } from '../settings-in-cluster.ts';
 import { code, type Sections, table } from './markdown.ts';

@@ -1,7 +1,7 @@
 // Renders a table of settings, and how their values are written.
 
-import { string } from '../../runtime/setting-parsers.ts';
-import type { SettingRow, SettingsTable } from '../../runtime/settings.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
+import type { SettingRow, SettingsTable } from '../../lib/runtime/settings.ts';
 import { code, table, unique } from './markdown.ts';
 
 type Row = SettingRow<unknown>;

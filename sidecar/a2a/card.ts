@@ -1,11 +1,11 @@
 // Rewrites an agent card, so that its URLs lead the client back through the sidecar. A URL is changed only if it leads to
 // the same server afterwards, so no message goes to another host than the card says.
 
-import { RUN_PREFIX } from '../../common/agent-env/base-urls.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { Log } from '../../runtime/log.ts';
-import { isLoopback } from '../../runtime/loopback.ts';
+import { RUN_PREFIX } from '../../lib/agent-env/base-urls.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { ToolHead } from '../front-ends/http/tool-protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { MessageEdit } from '../protocol/response/edited-response.ts';

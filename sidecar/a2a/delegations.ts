@@ -11,7 +11,7 @@ import { isMap } from '../../core/common/plain-value.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import { RecentTable } from '../../core/runaways/recent-table.ts';
 import { createTask, retentionOf, type Task, type TaskKey } from '../../core/tasks/task.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { denial } from '../call/denials.ts';
 import type { FindDelegation } from '../front-ends/http/caller.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';

@@ -12,7 +12,7 @@ import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
 import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
 import { denyStopped, findStop } from '../../core/stops/stop.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { createKeyReader, type KeyReader } from '../identity/key-reader.ts';
 
 /** What the policies of one revision say about the agents of this process. */

@@ -1,6 +1,6 @@
 // The dependencies of a call from arrival to settlement, for every front end.
 
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import type { CallObserver } from './call-observer.ts';

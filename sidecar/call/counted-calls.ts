@@ -4,7 +4,7 @@
 import { type Call, type KeyPart, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isFixedPart, valueOfPart } from '../../core/call/custom-parts.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';
 
 /** How long a counted call is remembered. */

@@ -2,7 +2,7 @@
 
 import { JUMP_MS } from '../../core/bucket/wall-clock.ts';
 import type { Decider } from '../../core/decide/decider.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 
 /** Reads the clock for a decider, and passes the wall clock on whenever it has jumped or a period has ended. */
 export class DeciderClock {

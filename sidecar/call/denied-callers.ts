@@ -3,7 +3,7 @@
 // denial counts as its retry.
 
 import { hashString } from '../../core/common/hash-string.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 
 /** Most calls that are remembered. Beyond it all are dropped, and their retries count as new calls. */
 const MAX_REMEMBERED = 4_096;

@@ -1,20 +1,20 @@
 // Every metric of the sidecar in one table. `make generate` writes docs/reference/metrics.md from it.
 // In labels, a policy is `namespace/name` and a cluster policy is `/name`. A model name has no platform, owner or date.
 
-import { NOTICE_METRICS } from '../../common/notices/notice-metrics.ts';
 import { TROUBLES } from '../../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../../core/call/call.ts';
 import { DENY_CLASSES, type Reason } from '../../core/denial/denial.ts';
 import { TRUSTS } from '../../core/key/key.ts';
 import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../../core/runaways/runaway-rules.ts';
 import { FINAL_STATES, TASK_WRITES } from '../../core/tasks/task.ts';
+import { NOTICE_METRICS } from '../../lib/notices/notice-metrics.ts';
 import {
   createInstruments,
   type Instruments,
   type MetricsTable,
   PROCESS_METRICS,
-} from '../../runtime/instruments.ts';
-import type { Telemetry } from '../../runtime/telemetry.ts';
+} from '../../lib/runtime/instruments.ts';
+import type { Telemetry } from '../../lib/runtime/telemetry.ts';
 import { DECISION_OUTCOMES, RESERVE_OUTCOMES, SETTLE_OUTCOMES } from './outcomes.ts';
 
 /** `none`: no response was sent, because the caller had disconnected. */

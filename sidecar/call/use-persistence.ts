@@ -8,7 +8,7 @@ import { denyUnsaved } from '../../core/decide/deny.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { Past } from '../../core/key/key-table.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
 /** Storage in which the use of budgets and slow buckets persists across restarts. */

@@ -1,11 +1,11 @@
 // Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
-import { type ApprovalService, subjectOf } from '../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, Question } from '../../core/approvals/approval.ts';
 import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
+import { type ApprovalService, subjectOf } from '../../lib/admin/approval-keeper.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
-import { Problem } from '../../runtime/problem.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;

@@ -2,7 +2,7 @@
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import type { ReadinessCheck } from '../../runtime/health-server.ts';
+import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { AppliedPolicies } from './control-policies.ts';
 import type { ReplicaCounts } from './link/control-link.ts';
 import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';

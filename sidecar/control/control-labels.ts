@@ -4,20 +4,20 @@
 // watches, and one that lags must not lift a stop that a newer label has brought.
 
 import { join } from 'node:path';
-import { SavedFile } from '../../common/state-file/saved-file.ts';
 import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
-import type { Labels } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { SavedFile } from '../../lib/state-file/saved-file.ts';
 import {
   type AppliedLabels,
   digestOfLabels,
   type PodLabels,
   type VersionedLabels,
-} from '../../wire/pod-labels.ts';
+} from '../../lib/wire/pod-labels.ts';
+import type { Labels } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 
 export type ControlLabelsOptions = {
   /** Undefined if nothing persists across restarts. */

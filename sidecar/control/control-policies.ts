@@ -2,9 +2,9 @@
 
 import { LastGoodPolicies } from '../../core/policy/last-good-policies.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
-import { atOnce, type Steps } from '../../runtime/slices.ts';
-import { StepQueue } from '../../runtime/step-queue.ts';
-import type { PolicyRevision } from '../../wire/policies-message.ts';
+import { atOnce, type Steps } from '../../lib/runtime/slices.ts';
+import { StepQueue } from '../../lib/runtime/step-queue.ts';
+import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
 
 /** The result of applying the newest policies. `problem` explains why they are not all active, or is '' if they are. */
 export type AppliedPolicies = { readonly revision: number; readonly problem: string };

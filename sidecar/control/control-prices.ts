@@ -1,9 +1,9 @@
 // The list prices that a control plane sends to its sidecars. They persist across restarts, as its policies do.
 
 import { join } from 'node:path';
-import { decompressPrices, type PriceUpdate, parsePriceUpdate } from '../../common/prices/price-update.ts';
-import { SavedFile } from '../../common/state-file/saved-file.ts';
-import type { Log } from '../../runtime/log.ts';
+import { decompressPrices, type PriceUpdate, parsePriceUpdate } from '../../lib/prices/price-update.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class ControlPrices {
   readonly #log: Log;

@@ -2,11 +2,11 @@
 // restarts.
 
 import { join } from 'node:path';
-import { SavedFile } from '../../common/state-file/saved-file.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { parseStopList } from '../../core/stops/stop-list.ts';
-import type { Log } from '../../runtime/log.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAction[]) => void;

@@ -9,8 +9,8 @@ import {
   type StoredTask,
   type TaskStore,
 } from '../../core/tasks/task-store.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { TaskStoreReply, TaskStoreRequestSchema } from '../../proto/gen/flyball/v1/task_store_pb.ts';
-import { Problem } from '../../runtime/problem.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['operation']>;

@@ -1,6 +1,6 @@
 // Reports the traffic that the sidecar sees in its pod to every control replica.
 
-import { type PodTraffic, toTrafficMessage } from '../../wire/pod-traffic.ts';
+import { type PodTraffic, toTrafficMessage } from '../../lib/wire/pod-traffic.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;

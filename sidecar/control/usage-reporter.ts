@@ -2,11 +2,11 @@
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { atOnce, inSlices, type Steps } from '../../lib/runtime/slices.ts';
+import { MAX_DECISIONS, toActivityText } from '../../lib/wire/activity-message.ts';
+import { toUsageMessageInSteps, type UsageMessage } from '../../lib/wire/usage-message.ts';
 import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { atOnce, inSlices, type Steps } from '../../runtime/slices.ts';
-import { MAX_DECISIONS, toActivityText } from '../../wire/activity-message.ts';
-import { toUsageMessageInSteps, type UsageMessage } from '../../wire/usage-message.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 /** The source of the reports. */

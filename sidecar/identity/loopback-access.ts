@@ -2,8 +2,8 @@
 // act.
 
 import type { IncomingMessage } from 'node:http';
-import type { AccessDenial, PageAccess, Viewer } from '../../page/server/access.ts';
-import { isLoopback } from '../../runtime/loopback.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
+import type { AccessDenial, PageAccess, Viewer } from '../../web/server/access.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 
 const PROOFS = { code: 'code', none: 'none', unseen: 'never' } as const;

@@ -1,6 +1,6 @@
 // Chooses how a process verifies user tokens by its own flags. The code for that is loaded only if it has keys.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { ProviderContext } from './provider-tokens.ts';
 import type { TokenSettings, UserTokens } from './user-tokens.ts';
 

@@ -1,9 +1,9 @@
 // Verifies user tokens with the keys that an identity provider publishes at a URL, and follows their rotation.
 
-import type { Clock } from '../../runtime/clock.ts';
-import { collect, download } from '../../runtime/download.ts';
-import type { Log } from '../../runtime/log.ts';
-import { decodeText } from '../../runtime/text-file.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { collect, download } from '../../lib/runtime/download.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { decodeText } from '../../lib/runtime/text-file.ts';
 import { parsePublishedKeys } from './user-keys.ts';
 import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens } from './user-tokens.ts';
 

@@ -5,11 +5,11 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
-import { isLoopback } from '../../runtime/loopback.ts';
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { jsonHint } from '../../runtime/syntax-hint.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { jsonHint } from '../../lib/runtime/syntax-hint.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
 
 /** Signatures that only the holder of a private key can make: neither shared secrets nor `none`. */
 const ALGORITHMS = {

@@ -6,7 +6,7 @@ import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { CLEAN_ID } from '../../core/call/call.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { TextsByName } from './key-reader.ts';
 import type { UserKeys } from './user-keys.ts';
 

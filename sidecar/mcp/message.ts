@@ -3,7 +3,7 @@
 
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { Steps } from '../../runtime/slices.ts';
+import type { Steps } from '../../lib/runtime/slices.ts';
 import { foldKey, type JsonBody, readJson } from '../protocol/http/json-body.ts';
 import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { rawJSON } from '../protocol/json/json.ts';

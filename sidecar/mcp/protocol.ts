@@ -4,7 +4,7 @@
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { Steps } from '../../runtime/slices.ts';
+import type { Steps } from '../../lib/runtime/slices.ts';
 import { holdBoundMs, personWaitBoundMs } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
 import { type HoldTerms, NO_FACTS } from '../front-ends/http/caller.ts';

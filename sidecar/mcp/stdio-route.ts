@@ -7,7 +7,7 @@
 // - POST /v1/mcp/NAME/response/ID takes the errors of calls that did not run, and ends the 202 that has this
 //   `reservation-id` with them.
 
-import { NAME } from '../../runtime/name-parsers.ts';
+import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type { Dispatcher, ResponseHandler } from '../transport/http1/dispatcher.ts';
 import { NO_FIELDS } from '../transport/http1/fields.ts';

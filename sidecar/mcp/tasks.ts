@@ -5,7 +5,7 @@ import { namesOfTool } from '../../core/call/tool-name.ts';
 import { listOf } from '../../core/common/plain-value.ts';
 import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/tasks/task.ts';
 import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/tasks/task-text.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import type { RpcId } from '../protocol/http/json-rpc.ts';

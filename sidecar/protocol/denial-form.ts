@@ -1,9 +1,9 @@
 // Adapts a denial for a client that would not display the text of the standard error.
 
-import type { DenialForm } from '../../common/agent-env/clients.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
+import type { DenialForm } from '../../lib/agent-env/clients.ts';
 import type { HttpResponse } from './protocol.ts';
 
 /** A denial in one API's error format: its status, its own headers and its body. */

@@ -1,6 +1,6 @@
 // Suggests how to name a model server on this machine that was given only as the address of OpenAI or Anthropic.
 
-import { isLoopback } from '../../runtime/loopback.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
 
 /** The APIs of such servers, by the port on which each listens by default. */
 const APIS: ReadonlyMap<string, string> = new Map([

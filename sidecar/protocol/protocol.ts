@@ -9,14 +9,14 @@
 //
 // An "answer" is what a model or tool returns. An `HttpResponse` is a response that the sidecar writes itself.
 
-import type { DenialForm } from '../../common/agent-env/clients.ts';
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { CostVector } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Quote } from '../../core/prices/quote.ts';
-import type { Steps } from '../../runtime/slices.ts';
+import type { DenialForm } from '../../lib/agent-env/clients.ts';
+import type { Steps } from '../../lib/runtime/slices.ts';
 import type { Splice } from './json/body-splice.ts';
 import type { JsonScan } from './json/json-scan.ts';
 import type { ToolDialect } from './tool-calls/tool-dialect.ts';

@@ -21,7 +21,7 @@
 //    - its routes in scripts/sdk-routes.ts, for docs/reference/routes.md
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
-import { GOOGLE_ENDING, type ProviderAddress } from '../../common/agent-env/base-urls.ts';
+import { GOOGLE_ENDING, type ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
 import { azure } from './azure/protocol.ts';

@@ -3,9 +3,9 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/prices/price-table.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { oneOf } from '../../runtime/setting-parsers.ts';
-import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { oneOf } from '../../lib/runtime/setting-parsers.ts';
+import { readSettings, type SettingsOf } from '../../lib/runtime/settings.ts';
 import { type ProviderContext, ProviderTokens } from '../identity/provider-tokens.ts';
 import { parseUserKeys, toKeysUrl, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../identity/user-tokens.ts';

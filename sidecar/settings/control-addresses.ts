@@ -1,7 +1,7 @@
 // Parses the setting `--control`: the addresses of the control plane.
 
-import { isLoopback } from '../../runtime/loopback.ts';
-import { type SettingParser, urls } from '../../runtime/setting-parsers.ts';
+import { isLoopback } from '../../lib/runtime/loopback.ts';
+import { type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
 
 /** The replicas to connect to first. The sidecar discovers the others through them. */
 export type ControlAddresses = {

@@ -1,7 +1,7 @@
 // Opens the prices and the user keys of a sidecar. Each is the process's own if it has one, and otherwise the latest from
 // the control plane.
 
-import type { PriceUpdate } from '../../common/prices/price-update.ts';
+import type { PriceUpdate } from '../../lib/prices/price-update.ts';
 import { openUserTokens } from '../identity/open-user-tokens.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';

@@ -2,8 +2,8 @@
 // They do not come from variables or ConfigMaps, because a pod's owner could forge those.
 
 import { join } from 'node:path';
-import { SavedFile } from '../../common/state-file/saved-file.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class SentSettings {
   readonly #log: Log;

@@ -1,12 +1,12 @@
 // The settings of a sidecar. The parser, `--help` and docs/reference/command-line.md#settings are all made from this table.
 
-import { CALL_SETTINGS } from '../../common/agent-env/call-settings.ts';
-import { CALL_PORT, HEALTH_PORT } from '../../common/agent-env/ports.ts';
-import { NOTICE_SETTINGS } from '../../common/notices/notice-settings.ts';
-import { PRICE_SETTINGS } from '../../common/prices/price-settings.ts';
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
-import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
-import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
+import { CALL_SETTINGS } from '../../lib/agent-env/call-settings.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
+import { NOTICE_SETTINGS } from '../../lib/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../../lib/prices/price-settings.ts';
+import { name, names, pairs, upstreams } from '../../lib/runtime/name-parsers.ts';
+import { OTLP_SETTINGS } from '../../lib/runtime/otlp/otlp-settings.ts';
 import {
   boolean,
   count,
@@ -18,9 +18,9 @@ import {
   secret,
   string,
   urls,
-} from '../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
-import { webhookKeys } from '../../runtime/webhook-keys.ts';
+} from '../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
+import { webhookKeys } from '../../lib/runtime/webhook-keys.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { UNPRICED_MODELS } from '../protocol/meter/prices.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';

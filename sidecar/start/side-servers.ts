@@ -1,10 +1,10 @@
 // Starts the servers of a sidecar: its ports for HTTP, the gRPC API, the page, and the health server.
 
 import { resolve } from 'node:path';
-import { createHealthServer } from '../../runtime/health-server.ts';
-import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../../runtime/lifecycle.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { Telemetry } from '../../runtime/telemetry.ts';
+import { createHealthServer } from '../../lib/runtime/health-server.ts';
+import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../../lib/runtime/lifecycle.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { Telemetry } from '../../lib/runtime/telemetry.ts';
 import type { Governor } from '../call/governor.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { Others } from '../front-ends/capture/capture-port.ts';

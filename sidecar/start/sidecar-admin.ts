@@ -1,8 +1,8 @@
 // What people do at one `flyball run` or `serve`.
 
-import { type Admin, type AdminAction, adminRoutes } from '../../admin/admin.ts';
-import type { ApprovalKeeper } from '../../admin/approval-keeper.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
+import { type Admin, type AdminAction, adminRoutes } from '../../lib/admin/admin.ts';
+import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
 import type { SidecarAdminRoutes } from '../front-ends/http/person-routes.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';

@@ -1,16 +1,16 @@
 // Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
-import { type Clock, createClock } from '../../runtime/clock.ts';
-import { watchClock } from '../../runtime/clock-watch.ts';
-import { observeProcess } from '../../runtime/instruments.ts';
+import { type Clock, createClock } from '../../lib/runtime/clock.ts';
+import { watchClock } from '../../lib/runtime/clock-watch.ts';
+import { observeProcess } from '../../lib/runtime/instruments.ts';
 import {
   CLOSE_GRACE_MS,
   createLifecycle,
   type Lifecycle,
   type ProcessContext,
-} from '../../runtime/lifecycle.ts';
-import { createTelemetry, type Telemetry } from '../../runtime/telemetry.ts';
+} from '../../lib/runtime/lifecycle.ts';
+import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts';
 import { createDecisionIds } from '../call/decision-id.ts';
 import { createMetrics, type Metrics } from '../call/metrics.ts';
 import type { Captured } from '../front-ends/capture/captured.ts';

@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { appendLinesSync, parseJsonLines } from '../../common/state-file/json-lines.ts';
 import { type BudgetRecord, parseBudgetRecord } from '../../core/budgets/budget-action.ts';
+import { appendLinesSync, parseJsonLines } from '../../lib/state-file/json-lines.ts';
 
 const FILE = 'budgets.jsonl';
 

@@ -4,7 +4,7 @@
 import type { BudgetAction, BudgetResult } from '../../core/budgets/budget-action.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/budgets/budget-search.ts';
 import type { HistoryRecord } from '../../core/budgets/write-off.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OnEvent } from '../call/host-program.ts';
 import type { Metrics } from '../call/metrics.ts';

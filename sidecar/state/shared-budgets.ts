@@ -1,8 +1,8 @@
 // The budgets that all runs of one user spend together. The folder is touched only once there are budgets.
 
-import { FullDisk } from '../../common/state-file/full-disk.ts';
 import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { FullDisk } from '../../lib/state-file/full-disk.ts';
 import type { SharedSpending } from '../call/use-persistence.ts';
 import { peekBudgets, SharedUseStore } from './shared-use-store.ts';
 import type { SaverObserver } from './use-saver.ts';

@@ -10,7 +10,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
 import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/key/durable-use.ts';
 import { MOST_IDLE_MS } from '../../core/policy/rules/idle-rules.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import {
   DELETE,
   DELETE_OPEN,

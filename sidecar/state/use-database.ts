@@ -4,7 +4,6 @@
 import { chmodSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { FullDisk, hasNoRoom, isOutOfSpace } from '../../common/state-file/full-disk.ts';
 import { isSetBack, type SetBack } from '../../core/bucket/budget-period.ts';
 import type { Extras } from '../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../core/bucket/saved-use.ts';
@@ -13,8 +12,9 @@ import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
-import { makeFolderSync } from '../../runtime/make-folder.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { FullDisk, hasNoRoom, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 
 /** "Flyb": marks a file as ours. */
 const APPLICATION_ID = 0x46_6c_79_62;

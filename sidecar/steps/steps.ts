@@ -1,6 +1,6 @@
 // The admission steps, in the order in which they judge a call. A new step is a file and a row.
 
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { AdmissionStep } from '../call/admission-step.ts';
 import type { Governor } from '../call/governor.ts';
 import { approvals } from './approvals/approvals.ts';

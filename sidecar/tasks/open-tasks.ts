@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import type { WorkerId } from '../../core/tasks/task.ts';
 import { SWEEP_MS, type TaskStore } from '../../core/tasks/task-store.ts';
-import { CLOSE_GRACE_MS, type Lifecycle } from '../../runtime/lifecycle.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { CLOSE_GRACE_MS, type Lifecycle } from '../../lib/runtime/lifecycle.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
 import { TaskRecords, type TaskStorage } from './store/task-records.ts';

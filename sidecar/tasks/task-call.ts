@@ -4,7 +4,7 @@ import { type CapacityShare, SharedCapacity } from '../../core/common/member-sha
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/tasks/task.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import { IncomingBody } from '../transport/http1/incoming-body.ts';
 import type { Messages } from '../transport/http1/request-handler.ts';

@@ -1,6 +1,6 @@
 // The errors for a task that a caller names.
 
-import { Problem, type ProblemMeaning } from '../../runtime/problem.ts';
+import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
 
 const KINDS = {
   unknown: [404, 'there is no such task of this agent and user; ask as the one who made the call'],

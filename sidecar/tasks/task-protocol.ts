@@ -1,6 +1,6 @@
 // The interface by which a protocol recognises task requests to a tool server, and helpers that protocols share.
 
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { Governor } from '../call/governor.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import type { MessageEdit } from '../protocol/response/edited-response.ts';

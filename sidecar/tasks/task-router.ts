@@ -1,6 +1,6 @@
 // Routes the HTTP requests that concern tasks: identifies the caller and picks the protocol.
 
-import { Problem, toProblem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';

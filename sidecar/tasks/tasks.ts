@@ -16,9 +16,9 @@ import {
 } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';
 import { toStatusMessage } from '../../core/tasks/task-text.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
-import { Problem } from '../../runtime/problem.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import { sendResponse } from '../protocol/response/send-response.ts';
 import type { Messages } from '../transport/http1/request-handler.ts';

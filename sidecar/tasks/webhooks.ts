@@ -3,8 +3,8 @@
 
 import { claim, isOpen, MIN_NOTIFY_GAP_MS, notified, type Task } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';
-import type { Secret } from '../../runtime/secret.ts';
-import { postWebhook, signWebhook, type WebhookResult } from '../../runtime/webhook.ts';
+import type { Secret } from '../../lib/runtime/secret.ts';
+import { postWebhook, signWebhook, type WebhookResult } from '../../lib/runtime/webhook.ts';
 import type { TaskRecordsContext } from './store/task-records.ts';
 import type { Tasks } from './tasks.ts';
 

@@ -3,7 +3,7 @@
 // - `AzureOpenAI` of the JavaScript SDK prefers OPENAI_BASE_URL to AZURE_OPENAI_ENDPOINT.
 // - Google's Python SDK reads GOOGLE_GEMINI_BASE_URL if only a variable selects Vertex AI.
 
-import { GOOGLE_ENDING, providerOf } from '../../common/agent-env/base-urls.ts';
+import { GOOGLE_ENDING, providerOf } from '../../lib/agent-env/base-urls.ts';
 import type { Provider } from '../protocol/providers.ts';
 import type { RequestTarget, UpstreamTarget } from './target.ts';
 import type { Upstream } from './upstream.ts';

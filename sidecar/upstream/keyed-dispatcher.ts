@@ -1,7 +1,7 @@
 // A dispatcher for a provider whose API key the sidecar holds. It replaces the client's placeholder with the key, and
 // masks the key in the response.
 
-import { KEY_PLACEHOLDER } from '../../common/agent-env/key-placeholder.ts';
+import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import type { Service } from '../protocol/protocol.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type {

@@ -3,8 +3,8 @@
 
 import { readdirSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Log } from '../../runtime/log.ts';
-import { readTextFileSync } from '../../runtime/text-file.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 

@@ -1,9 +1,9 @@
 // Reads a provider's API key from the file into which kubelet mounts an entry of a Secret.
 
 import { basename, dirname } from 'node:path';
-import type { Log } from '../../runtime/log.ts';
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { readTextFileSync } from '../../runtime/text-file.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
 /** The key, or one sentence on why it is missing. The sentence never quotes the file's content. */
 export type ReadKey =

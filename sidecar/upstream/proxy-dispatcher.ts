@@ -2,7 +2,7 @@
 // passwords and NO_PROXY. undici needs much memory, so it is loaded only here.
 
 import { BlockList, isIP } from 'node:net';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { PoolOptions } from '../transport/http1/connection-pool.ts';
 import { secureContextOf } from '../transport/http1/connector.ts';
 import type { Dispatcher } from '../transport/http1/dispatcher.ts';

@@ -1,6 +1,7 @@
 // Parses a request path into its run, agent and upstream. Ambiguous paths are rejected: if the sidecar and the upstream
 // read a path differently, a call could bypass a limit or a restriction.
 
+import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import {
   GOOGLE_ENDING,
   type LooseUrls,
@@ -8,9 +9,8 @@ import {
   providerOf,
   RUN_ID,
   RUN_PREFIX,
-} from '../../common/agent-env/base-urls.ts';
-import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
-import { NAME } from '../../runtime/name-parsers.ts';
+} from '../../lib/agent-env/base-urls.ts';
+import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { PATH_WITH_ARN } from '../protocol/bedrock/route.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';

@@ -1,7 +1,7 @@
 // Turns the errors of sockets, TLS, the connection pool and undici into a denial that explains the cause and the fix.
 
 import type { Denial, Reason } from '../../core/denial/denial.ts';
-import { MAX_HEAD_BYTES } from '../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../lib/runtime/head-size.ts';
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 

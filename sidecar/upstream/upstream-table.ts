@@ -1,11 +1,11 @@
 // Opens all upstreams of a sidecar: the providers, and those that the user configured.
 
-import { providerOf, providersBeside, upstreamProblem } from '../../common/agent-env/base-urls.ts';
-import { knownEnvironments, PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
-import type { Log } from '../../runtime/log.ts';
-import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { readTextFileSync } from '../../runtime/text-file.ts';
+import { providerOf, providersBeside, upstreamProblem } from '../../lib/agent-env/base-urls.ts';
+import { knownEnvironments, PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 import type { Service } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';

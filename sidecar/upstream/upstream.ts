@@ -1,7 +1,7 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
-import { MAX_HEAD_BYTES } from '../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../lib/runtime/head-size.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import { ConnectionPool } from '../transport/http1/connection-pool.ts';
 import type {

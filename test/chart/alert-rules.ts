@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { createFolder } from '../folder.ts';
-import { findProgram } from '../notices/monitoring.ts';
+import { findProgram } from '../lib/notices/monitoring.ts';
 
 export type Rule = {
   readonly alert?: string;

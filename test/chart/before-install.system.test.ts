@@ -9,7 +9,7 @@ import { type Diagnosis, runChecks } from '../../cli/doctor/checks.ts';
 import { amountOf, CHART_NEEDS } from '../../cli/doctor/install-quota-checks.ts';
 import { CHART_TYPES, OPERATOR_CONTAINER } from '../../cli/kube/install-snapshot.ts';
 import { createFolder } from '../folder.ts';
-import { type ApiServer, findPrograms, startApiServer } from '../kube/api-server.ts';
+import { type ApiServer, findPrograms, startApiServer } from '../operator/kube/api-server/api-server.ts';
 import { find, render, template } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));

@@ -2,15 +2,15 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { NOTICE_SETTINGS } from '../../common/notices/notice-settings.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
+import { NOTICE_SETTINGS } from '../../lib/notices/notice-settings.ts';
+import { OTLP_SETTINGS } from '../../lib/runtime/otlp/otlp-settings.ts';
+import { readSettings } from '../../lib/runtime/settings.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { sidecarContainer, sidecarVolumes } from '../../operator/inject/sidecar-container.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
-import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
-import { readSettings } from '../../runtime/settings.ts';
 import { VERSION } from '../../scripts/release/version.ts';
 import { find, type Manifest, render, template } from './chart.ts';
 

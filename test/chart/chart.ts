@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseAllDocuments } from 'yaml';
-import { findPrograms } from '../kube/api-server.ts';
+import { findPrograms } from '../operator/kube/api-server/api-server.ts';
 
 const CHART = fileURLToPath(new URL('../../helm/flyball', import.meta.url));
 

@@ -3,9 +3,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { trustWebhooks } from '../../operator/kube/certificates/trust-keeper.ts';
-import { type ApiServer, startApiServer } from '../kube/api-server.ts';
-import { type OperatorClient, openClient } from '../kube/operator-client.ts';
-import { WEBHOOKS } from '../kube/webhooks.ts';
+import { type ApiServer, startApiServer } from '../operator/kube/api-server/api-server.ts';
+import { type OperatorClient, openClient } from '../operator/kube/api-server/operator-client.ts';
+import { WEBHOOKS } from '../operator/kube/api-server/webhooks.ts';
 import { find, type Manifest, render } from './chart.ts';
 
 const CONFIGURATION = `${WEBHOOKS}/limits`;

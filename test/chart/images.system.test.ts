@@ -13,7 +13,7 @@ import { writeChart } from '../../scripts/release/chart.ts';
 import { writeIndex } from '../../scripts/release/release-build.ts';
 import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
 import { createFolder } from '../folder.ts';
-import { findPrograms } from '../kube/api-server.ts';
+import { findPrograms } from '../operator/kube/api-server/api-server.ts';
 import { freePorts } from '../operator/store/etcd.ts';
 import { folderOf } from '../temporary-folder.ts';
 import { find, parse, render } from './chart.ts';

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
@@ -11,11 +12,10 @@ import { EtcdCertificates } from '../../operator/kube/certificates/etcd-certific
 import { ownSecrets, readOwner } from '../../operator/kube/certificates/owner-reference.ts';
 import { TrustBundles } from '../../operator/kube/certificates/trust-bundles.ts';
 import { checkRights } from '../../operator/kube/rights.ts';
-import { createClock } from '../../runtime/clock.ts';
 import { createFolder, type Folder } from '../folder.ts';
-import { type ApiAnswer, type ApiServer, startApiServer } from '../kube/api-server.ts';
 import { patched } from '../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';
+import { type ApiAnswer, type ApiServer, startApiServer } from '../operator/kube/api-server/api-server.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
 import { template } from './chart.ts';

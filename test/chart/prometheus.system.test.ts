@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { Secret } from '../../runtime/secret.ts';
+import { Secret } from '../../lib/runtime/secret.ts';
 import { createFolder } from '../folder.ts';
-import { startSlack } from '../notices/mock-slack.ts';
-import { startPrometheus } from '../notices/monitoring.ts';
+import { startSlack } from '../lib/notices/mock-slack.ts';
+import { startPrometheus } from '../lib/notices/monitoring.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { startEtcd } from '../operator/store/etcd.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';

@@ -1,12 +1,12 @@
 // Every setting of a sidecar can also be set in a cluster, or the manual explains why not.
 
 import { describe, expect, it } from 'vitest';
+import { readSettings, type SettingsTable } from '../../lib/runtime/settings.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import type { Container, Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
-import { readSettings, type SettingsTable } from '../../runtime/settings.ts';
 import { SETTINGS_IN_CLUSTER } from '../../scripts/settings-in-cluster.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { CLUSTER_SETTINGS, parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';

@@ -2,7 +2,7 @@
 
 import type { Command, Terminal } from '../../cli/command/command.ts';
 import { runProgram } from '../../cli/command/run-program.ts';
-import type { SettingsTable } from '../../runtime/settings.ts';
+import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import type { Finished } from './flyball.ts';
 
 /** `env` is what the command sees of its environment, apart from the variables of its settings. */

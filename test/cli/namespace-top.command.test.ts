@@ -3,7 +3,7 @@
 import { chmodSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
-import { CALL_PORT } from '../../common/agent-env/ports.ts';
+import { CALL_PORT } from '../../lib/agent-env/ports.ts';
 import { createFolder } from '../folder.ts';
 import { call } from '../sidecar/control/controlled.ts';
 import { policyOf, startGoverned } from '../sidecar/governed.ts';

@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
 import { bundlePlugin } from '../../scripts/plugin/plugin-file.ts';
 import { createFolder } from '../folder.ts';
-import { findPrograms, startApiServer } from '../kube/api-server.ts';
+import { findPrograms, startApiServer } from '../operator/kube/api-server/api-server.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 

@@ -6,13 +6,15 @@ import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
-const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,verify,helm/flyball}/*.md'], { cwd: ROOT }).sort();
+const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,test/models,helm/flyball}/*.md'], {
+  cwd: ROOT,
+}).sort();
 
 /** Messages, help, the doctor, alerts, chart notes, CRDs, examples and comments. */
 const PRODUCT = globSync(
   [
-    '{admin,bench,cli,common,core,history,operator,page,runtime,scripts,sidecar,wire}/**/*.{ts,tsx}',
-    '{crds,deploy,examples,helm,proto,verify}/**/*.*',
+    '{bench,cli,core,lib,operator,scripts,sidecar,web}/**/*.{ts,tsx}',
+    '{crds,deploy,examples,helm,proto,test/models}/**/*.*',
     'clients/{python/flyball_client/*.py,typescript/src/*.ts}',
     'bin/*',
   ],

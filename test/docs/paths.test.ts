@@ -5,8 +5,7 @@ import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
-const FOLDERS =
-  'core|runtime|wire|common|history|admin|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples|clients';
+const FOLDERS = 'core|lib|web|sidecar|operator|cli|test|e2e|bench|scripts|examples|clients';
 const PATH = new RegExp(`(?<=\`)(?:${FOLDERS})/[\\w./*-]*(?=\`)`, 'g');
 const FILE_NAME = /(?<=`)[\w-]+(?:(?:\.\w+)?\.test)?\.ts(?=`)/g;
 
@@ -15,7 +14,7 @@ const fileNames = new Set(
 );
 
 it.each(
-  globSync(['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', '{bench,verify}/README.md'], { cwd: ROOT }),
+  globSync(['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', '{bench,test/models}/README.md'], { cwd: ROOT }),
 )('every file and folder that %s names exists', (page) => {
   const text = readFileSync(join(ROOT, page), 'utf8');
   const missing = [

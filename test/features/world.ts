@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { vi } from 'vitest';
-import { PROXY_VARIABLES } from '../../common/agent-env/container-variables.ts';
+import { PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
 import { freePorts } from '../operator/store/etcd.ts';

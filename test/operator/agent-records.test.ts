@@ -1,11 +1,11 @@
 // What `kubectl flyball agents` shows of a real replica and its sidecars.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { adminClient } from '../../admin/client.ts';
 import { agentLines } from '../../cli/kube/agents.ts';
 import { HOUR_MS, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
+import { adminClient } from '../../lib/admin/client.ts';
 import { listAgents } from '../../operator/agent-records.ts';
 import { ClusterWatch } from '../../operator/kube/pods/cluster-watch.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';

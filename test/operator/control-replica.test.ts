@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { readPolicies } from '../../lib/wire/policies-message.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { readPolicies } from '../../wire/policies-message.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';

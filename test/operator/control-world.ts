@@ -1,6 +1,7 @@
 // Replicas of the control plane in this process, on free ports and one store in memory.
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-access.ts';
@@ -9,7 +10,6 @@ import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
 import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
 import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';
-import { createClock } from '../../runtime/clock.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
 

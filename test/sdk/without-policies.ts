@@ -4,9 +4,9 @@
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { createLifecycle } from '../../runtime/lifecycle.ts';
-import { createTelemetry } from '../../runtime/telemetry.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { createLifecycle } from '../../lib/runtime/lifecycle.ts';
+import { createTelemetry } from '../../lib/runtime/telemetry.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
 import { createMetrics } from '../../sidecar/call/metrics.ts';

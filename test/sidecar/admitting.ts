@@ -1,8 +1,8 @@
 // A governor behind the admission steps, without a front end. It leaves out the steps on runaways.
 
 import { onTestFinished } from 'vitest';
-import type { ApprovalService } from '../../admin/approval-keeper.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import {
   Admission,
   type AdmissionContext,

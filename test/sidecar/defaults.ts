@@ -1,6 +1,6 @@
 // What a sidecar of the tests is started with where a test says nothing else.
 
-import { readSettings } from '../../runtime/settings.ts';
+import { readSettings } from '../../lib/runtime/settings.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 

@@ -3,7 +3,7 @@
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 import type { Warning } from '../../core/view/standing.ts';
 import { createProvider, type Provider, type ProviderOptions } from '../../examples/provider/provider.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { type Provider as ModelProvider, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';

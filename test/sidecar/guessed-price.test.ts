@@ -9,7 +9,7 @@ import { toUsd } from '../../core/call/usd.ts';
 import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { parseLogLine } from '../../sidecar/observe/records/log-line.ts';
 import type { TopView } from '../../sidecar/observe/views/top-view.ts';
-import { sumOf } from '../history/sums.ts';
+import { sumOf } from '../lib/history/sums.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { readiness, startControlled } from './control/controlled.ts';
 import { refused } from './front-ends/grpc/limits-client.ts';

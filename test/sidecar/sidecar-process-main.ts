@@ -1,8 +1,8 @@
 // The process behind sidecar-process.ts.
 
 import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
-import { createLineWriter } from '../../runtime/line-writer.ts';
-import { createLog } from '../../runtime/log.ts';
+import { createLineWriter } from '../../lib/runtime/line-writer.ts';
+import { createLog } from '../../lib/runtime/log.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { startSidecar } from '../../sidecar/start/sidecar.ts';
 import { defaultSettings, WORKLOAD } from './defaults.ts';

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished } from 'vitest';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
-import { openHistory } from '../../history/sqlite-history.ts';
+import { openHistory } from '../../lib/history/sqlite-history.ts';
+import { createClock } from '../../lib/runtime/clock.ts';
 import { UsageIntake } from '../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../operator/history/stored-history.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
-import { createClock } from '../../runtime/clock.ts';
-import { EVER, sumOf } from '../history/sums.ts';
+import { EVER, sumOf } from '../lib/history/sums.ts';
 import { temporaryFolder } from '../temporary-folder.ts';
 
 const released = (name: string): URL => new URL(`released/c1a7f773/${name}`, import.meta.url);

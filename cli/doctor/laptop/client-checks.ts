@@ -1,9 +1,9 @@
 // Finds the programs and files on this machine that would lead calls that bypass the sidecar. No program is started.
 
 import { join } from 'node:path';
-import { GEMINI_CLI, setupHintOf } from '../../../common/agent-env/clients.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { GEMINI_CLI, setupHintOf } from '../../../lib/agent-env/clients.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { codexHome, isChatGptSignIn, isOnPath, readText } from '../../run/client-command.ts';
 import { hasSignIn } from '../../run/gemini-cli.ts';

@@ -1,8 +1,8 @@
 // `flyball doctor`: finds what would keep `flyball run` from governing an agent on this machine, and prints the fixes.
 
 import { existsSync } from 'node:fs';
-import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { boolean } from '../../../runtime/setting-parsers.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import { boolean } from '../../../lib/runtime/setting-parsers.ts';
 import { startRelay } from '../../../sidecar/front-ends/team/relay.ts';
 import { MEMBER_SETTINGS, memberProblem } from '../../../sidecar/front-ends/team/settings.ts';
 import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';

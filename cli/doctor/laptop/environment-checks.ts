@@ -1,8 +1,8 @@
 // Checks of the way to the providers: base URLs, proxies and CAs. A URL may hold a password, so only hosts are shown.
 
 import { X509Certificate } from 'node:crypto';
-import { THIS_MACHINE } from '../../../admin/view-client.ts';
-import { readTextFileSync } from '../../../runtime/text-file.ts';
+import { THIS_MACHINE } from '../../../lib/admin/view-client.ts';
+import { readTextFileSync } from '../../../lib/runtime/text-file.ts';
 import { toProxyUrl } from '../../../sidecar/upstream/proxy-dispatcher.ts';
 import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';

@@ -7,7 +7,7 @@ import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import type { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { activeAt } from '../../../core/stops/stop-action.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { listUse } from '../../../sidecar/state/use-list.ts';
 import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';

@@ -1,8 +1,8 @@
 // Runs the user's helm against the same cluster as kubectl.
 
 import { execFile } from 'node:child_process';
-import { toPrintable } from '../../../runtime/printable.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Kubectl } from '../kubectl.ts';
 
 const MAX_MESSAGE = 1_024;

@@ -2,11 +2,11 @@
 
 import type { V1DeploymentSpec, V1StatefulSetSpec } from '@kubernetes/client-node';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Json, PodMetadata } from '../../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
-import { Problem } from '../../../runtime/problem.ts';
 import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/components.ts';
 import type {
   LabelledResource,

@@ -2,10 +2,10 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { workloadOf } from '../../../operator/kube/pods/pod-workload.ts';
 import { toUninstalledStatus } from '../../../operator/kube/status/uninstalled-status.ts';
-import { Problem, toProblem } from '../../../runtime/problem.ts';
 import { countPods, livePods } from '../../doctor/components.ts';
 import { wordsOf } from '../../doctor/policy-words.ts';
 import type { PodResource } from '../../doctor/resources.ts';

@@ -1,5 +1,5 @@
 // The hub's side of a budget over all clusters: it leases chunks of an ordinary bucket, which nothing else spends.
-// See docs/project/lease-design.md and verify/slots.pml. For each key and period:
+// See docs/project/lease-design.md and test/models/slots.pml. For each key and period:
 // - An account's `leasedTotal` is at least its cluster's, and its `returned` at most. Both ends save a total before
 //   they tell it, and merge by maximum. While a cluster is awaited that is in doubt, so nothing is leased.
 // - The bucket is charged `leasedTotal - returned` of every account. A lease takes only what is left beyond the `most`

@@ -165,7 +165,7 @@ export class FreeUnits {
     if (this.#aside + missing.held === 0) return;
     buckets.chargeMore(this.slot, refilled);
     // The next owner refills the saved level at the whole rate, and sets aside one full allowance at most. See
-    // verify/aside.pml.
+    // test/models/aside.pml.
     const mostSaved =
       allowance < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - allowance)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);

@@ -1,4 +1,4 @@
-// The leased slots of one concurrency limit and key, at its owner. See verify/slots.pml. Invariants:
+// The leased slots of one concurrency limit and key, at its owner. See test/models/slots.pml. Invariants:
 // - A slot is charged to the bucket from before it is leased until its sidecar has returned it or is dead.
 // - A sidecar is leased at most what is saved for it, so the next owner knows what to set aside.
 // - New leases keep the total within half of `max`, and none are made while calls lack slots.

@@ -1,5 +1,5 @@
 // A sidecar's share of one concurrency limit and key. The level of its bucket is the leased slots that are idle. See
-// verify/slots.pml. Invariants:
+// test/models/slots.pml. Invariants:
 // - A slot is returned only while it is idle, and an idle slot above the owner's `share` is returned at once.
 // - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
 

@@ -2,7 +2,6 @@
 //
 // Many people may read events. So they name no user, session, claim or tag, and no argument of a call.
 
-import type { AdminEvent } from '../../../admin/admin-event.ts';
 import type { Approval } from '../../../core/approvals/approval.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../../../core/budgets/budget-search.ts';
@@ -12,7 +11,8 @@ import { namespaceOfStop } from '../../../core/page/causes.ts';
 import { describeAmount } from '../../../core/page/sentences.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { targetInWords } from '../../../core/stops/target-words.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
+import type { AdminEvent } from '../../../lib/admin/admin-event.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { type Events, type EventText, isPersonal } from '../api/events.ts';
 
 /** `namespace` is undefined for what concerns several. */

@@ -1,7 +1,7 @@
 // The resource AdminRequest: one admin action that `kubectl flyball` sends through the API server, and its reply.
 
 import { API_VERSION } from '../../../core/policy/description.ts';
-import type { ProblemCode } from '../../../runtime/problem.ts';
+import type { ProblemCode } from '../../../lib/runtime/problem.ts';
 
 const [GROUP, VERSION] = API_VERSION.split('/');
 
@@ -13,7 +13,7 @@ export const ADMIN_REQUEST_TYPE = `${ADMIN_REQUEST_PLURAL}.${GROUP}`;
 export const ADMIN_REQUEST_NAME = /^[a-z]{1,30}-[0-9a-f]{32}$/;
 
 export type AdminRequestSpec = {
-  /** The path and query of a route in `admin/admin.ts`. */
+  /** The path and query of a route in `lib/admin/admin.ts`. */
   readonly path: string;
   /** The namespace that the request is about. It saves the search for all namespaces of the user. */
   readonly namespace?: string | undefined;

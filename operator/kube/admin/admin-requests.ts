@@ -11,12 +11,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { adminRoutes, type ReplicaAdmin } from '../../../admin/admin.ts';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { Viewer } from '../../../page/server/access.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { adminRoutes, type ReplicaAdmin } from '../../../lib/admin/admin.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import type { Viewer } from '../../../web/server/access.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { type ClusterUser, isPod, readClusterUser } from '../page/cluster-user.ts';

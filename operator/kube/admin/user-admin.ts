@@ -1,9 +1,6 @@
 // The admin actions within the rights of one user. Their inputs are unverified: the user's name, rights and the time
 // replace what they claim.
 
-import type { ReplicaAdmin } from '../../../admin/admin.ts';
-import { authorizeStop, checkRight } from '../../../admin/rights.ts';
-import { shownAdmin } from '../../../admin/shown-admin.ts';
 import type { PersonAnswer } from '../../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../../core/approvals/approval-list.ts';
 import type { BudgetAction } from '../../../core/budgets/budget-action.ts';
@@ -16,10 +13,13 @@ import { fromAuthor } from '../../../core/page/sentences.ts';
 import { type NamespaceScope, reaches } from '../../../core/page/viewer-context.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { partsOf } from '../../../core/stops/target-words.ts';
-import type { Viewer } from '../../../page/server/access.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
+import { authorizeStop, checkRight } from '../../../lib/admin/rights.ts';
+import { shownAdmin } from '../../../lib/admin/shown-admin.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import type { Viewer } from '../../../web/server/access.ts';
 
 /** Methods also reject with a Problem (FORBIDDEN, INVALID, CONFLICT, EXHAUSTED) that says what to do. */
 export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 'wallMs'>): ReplicaAdmin {

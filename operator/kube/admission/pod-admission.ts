@@ -2,8 +2,8 @@
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { type Injection, injectSidecar } from '../../inject/injection.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
 import type { NamespaceBounds } from '../../inject/namespace-bounds.ts';

@@ -4,8 +4,8 @@
 // account.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';

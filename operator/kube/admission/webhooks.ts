@@ -2,9 +2,9 @@
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
 import {
   boundsIn,

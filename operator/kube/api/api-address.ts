@@ -1,8 +1,8 @@
 // The settings for the address of the Kubernetes API server, and for the operator's credentials.
 
-import { Problem } from '../../../runtime/problem.ts';
-import { string, url } from '../../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { string, url } from '../../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
 
 /** Where Kubernetes mounts a pod's service account credentials. */
 const OWN_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';

@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { V1Status } from '@kubernetes/client-node';
-import { Problem, type ProblemCode, toProblem } from '../../../runtime/problem.ts';
+import { Problem, type ProblemCode, toProblem } from '../../../lib/runtime/problem.ts';
 import type { ApiAddress } from './api-address.ts';
 import type { ApiConnection, ApiRequest, ApiResponse } from './api-connection.ts';
 import type { Resource } from './resource.ts';

@@ -1,8 +1,8 @@
 // Records Kubernetes events, which users see with `kubectl describe` and `kubectl get events`.
 
 import type { V1ObjectReference } from '@kubernetes/client-node';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { ApiClient } from './api-client.ts';
 
 /** The object of an event, as in `involvedObject`. `namespace` is empty for a cluster-scoped object. */

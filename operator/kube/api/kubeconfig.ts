@@ -5,9 +5,9 @@ import { delimiter, dirname, resolve } from 'node:path';
 import type { Cluster, User } from '@kubernetes/client-node';
 import { parse } from 'yaml';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import { oddCharacterHint } from '../../../runtime/odd-character.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { readTextFile } from '../../../runtime/text-file.ts';
+import { oddCharacterHint } from '../../../lib/runtime/odd-character.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { readTextFile } from '../../../lib/runtime/text-file.ts';
 import type { ApiAddress } from './api-address.ts';
 import { KubeConfig } from './kubernetes-library.ts';
 

@@ -3,7 +3,7 @@
 
 import { Agent } from 'undici';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { readTextFile } from '../../../runtime/text-file.ts';
+import { readTextFile } from '../../../lib/runtime/text-file.ts';
 
 /** `config` of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;

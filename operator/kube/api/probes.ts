@@ -1,10 +1,10 @@
 // The operator's readiness check for the API server, and its probes during startup.
 
-import type { Clock } from '../../../runtime/clock.ts';
-import { createHealthServer, type ReadinessCheck } from '../../../runtime/health-server.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import type { Log } from '../../../runtime/log.ts';
-import type { HostPort } from '../../../runtime/setting-parsers.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { createHealthServer, type ReadinessCheck } from '../../../lib/runtime/health-server.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import type { HostPort } from '../../../lib/runtime/setting-parsers.ts';
 import type { ResourceWatcher } from './resource-watcher.ts';
 
 const UNKNOWN = { name: 'cluster', ok: false, detail: 'pods and policies have not been listed yet' };

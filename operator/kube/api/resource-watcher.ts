@@ -4,8 +4,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { onceATurn } from '../../once-per-tick.ts';
 import type { ApiClient, WatchEvent } from './api-client.ts';
 import type { Resource } from './resource.ts';

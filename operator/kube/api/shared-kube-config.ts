@@ -4,7 +4,7 @@
 import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
 import { Agent, type Dispatcher } from 'undici';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { ApiAddress } from './api-address.ts';
 import { type KubeContext, readContext } from './kubeconfig.ts';
 import { KubeConfig, RequestContext } from './kubernetes-library.ts';

@@ -1,7 +1,7 @@
 // Reads and updates a Secret that all replicas share.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import { type ApiClient, undefinedIfAbsent } from './api-client.ts';
 import type { Resource } from './resource.ts';
 

@@ -4,7 +4,7 @@
 // A new CA is trusted for a while before it signs anything, and stays trusted until it expires. So a rotation breaks no
 // connection.
 
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';

@@ -2,7 +2,7 @@
 // renewed certificate, but not a new CA, so this CA lasts ten years.
 
 import { X509Certificate } from 'node:crypto';
-import type { TlsFiles } from '../../../runtime/grpc-tls.ts';
+import type { TlsFiles } from '../../../lib/runtime/grpc-tls.ts';
 import { type Files, keepSecret, type Renewal, type SecretPlace } from '../api/shared-secret.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
 

@@ -1,7 +1,7 @@
 // Distributes the control plane's CA bundle, as a ConfigMap in each namespace that has sidecars.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { CA_CONFIG_MAP } from '../../inject/sidecar-container.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';

@@ -3,9 +3,9 @@
 // It polls, because a watch would need the right to list Secrets.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
 import { AUTHORITY_SECRET, type Certificates } from './certificates.ts';

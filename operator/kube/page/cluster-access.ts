@@ -2,10 +2,10 @@
 // name a user are never accepted.
 
 import type { IncomingMessage } from 'node:http';
-import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { Problem, type ProblemCode, toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem, type ProblemCode, toProblem } from '../../../lib/runtime/problem.ts';
+import type { AccessDenial, PageAccess, Viewer } from '../../../web/server/access.ts';
 import { PASS_PREFIX, type Pass, type Passes } from './passes.ts';
 import type { TokenUsers } from './token-users.ts';
 import type { UserRights } from './user-rights.ts';

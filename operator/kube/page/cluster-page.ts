@@ -2,12 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import { listOf } from '../../../core/common/plain-value.ts';
-import type { NamespaceScope } from '../../../page/server/access.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { PrivateRoutes } from '../../../runtime/health-server.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { PrivateRoutes } from '../../../lib/runtime/health-server.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import type { NamespaceScope } from '../../../web/server/access.ts';
 import type { ReplicaPage } from '../../page/replica-page.ts';
 import { parseJsonMap } from '../../store/json-map.ts';
 import { ClusterAccess } from './cluster-access.ts';

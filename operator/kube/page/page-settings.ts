@@ -1,7 +1,7 @@
 // The settings of the page of an operator.
 
-import { hostPort, url } from '../../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+import { hostPort, url } from '../../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
 
 export const PAGE_PORT = 15_598;
 

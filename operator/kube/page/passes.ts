@@ -6,8 +6,8 @@
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import type { Clock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { KEY_PREFIX, type Store } from '../../store/store.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';

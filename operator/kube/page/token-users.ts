@@ -3,8 +3,8 @@
 import { hash } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import { type ClusterUser, isPod, readClusterUser } from './cluster-user.ts';

@@ -3,9 +3,9 @@
 
 import { hash } from 'node:crypto';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { NamespaceScope, Viewer } from '../../../page/server/access.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { Problem, toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import type { NamespaceScope, Viewer } from '../../../web/server/access.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import { POLICY_PLURALS } from '../policies/policy-resource.ts';

@@ -1,6 +1,6 @@
 // Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
-import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../wire/pod-traffic.ts';
+import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../lib/wire/pod-traffic.ts';
 
 /**
  * The newest traffic report of each pod, by `keyOf`. Several replicas list a sidecar, and a dead or disconnected

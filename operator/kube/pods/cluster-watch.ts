@@ -2,8 +2,8 @@
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
-import type { Log } from '../../../runtime/log.ts';
-import type { PodLabels } from '../../../wire/pod-labels.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { LabelSource } from '../../sidecars/label-push.ts';

@@ -2,7 +2,7 @@
 // forced, so it proves that the pod has stopped only if its node is Ready or gone.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import { conditionOf } from '../api/resource.ts';

@@ -2,9 +2,9 @@
 // only a timeout, and has no rights in the cluster.
 
 import { listOf } from '../../../core/common/plain-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { repeat } from '../api/repeat.ts';

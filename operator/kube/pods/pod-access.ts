@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import {
   type SidecarAccess,
   TLS_PORT,

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
 import type { VerifiedIdentity } from '../../sidecars/sidecar-access.ts';
 import type { ApiClient } from '../api/api-client.ts';

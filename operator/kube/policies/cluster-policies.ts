@@ -2,7 +2,7 @@
 
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
 import type { PolicyLoad, PolicySource } from '../../../core/policy/policy-source.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Deletions } from './deletions.ts';

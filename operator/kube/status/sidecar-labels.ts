@@ -4,7 +4,7 @@
 import { type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
-import { digestOfLabels } from '../../../wire/pod-labels.ts';
+import { digestOfLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RegisteredSidecar } from '../../sidecars/register-layout.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import type { SelectablePods } from './pod-selection.ts';

@@ -2,7 +2,7 @@
 
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import { toFullestLimits } from '../../../core/view/limit-view.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import { LimitExchange } from '../../page/limit-exchange.ts';
 import type { RegistryState } from '../../registry/registry.ts';
 import type { ReplicaState } from '../../replica-state.ts';

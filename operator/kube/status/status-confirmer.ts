@@ -5,8 +5,8 @@
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import type { LimitExchange } from '../../page/limit-exchange.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';

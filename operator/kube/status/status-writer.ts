@@ -3,9 +3,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';

@@ -1,10 +1,10 @@
 // Reads the credentials with which a sidecar and the control plane authenticate each other.
 
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
-import { isLoopback } from '../../../runtime/loopback.ts';
-import { oddCharacterHint } from '../../../runtime/odd-character.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { readCertificates, readCredential } from '../../../wire/channel.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
+import { oddCharacterHint } from '../../../lib/runtime/odd-character.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { readCertificates, readCredential } from '../../../lib/wire/channel.ts';
 import { hostOf } from '../../settings/control-addresses.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 

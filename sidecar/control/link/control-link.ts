@@ -2,6 +2,12 @@
 // those that the replicas announce.
 
 import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log, LogFields } from '../../../lib/runtime/log.ts';
+import type { Problem } from '../../../lib/runtime/problem.ts';
+import { type AppliedLabels, toAppliedMessage } from '../../../lib/wire/pod-labels.ts';
+import { type PolicyRevision, readPolicies } from '../../../lib/wire/policies-message.ts';
+import { readReply } from '../../../lib/wire/reply-message.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import type {
   Labels,
@@ -10,12 +16,6 @@ import type {
   Welcome,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log, LogFields } from '../../../runtime/log.ts';
-import type { Problem } from '../../../runtime/problem.ts';
-import { type AppliedLabels, toAppliedMessage } from '../../../wire/pod-labels.ts';
-import { type PolicyRevision, readPolicies } from '../../../wire/policies-message.ts';
-import { readReply } from '../../../wire/reply-message.ts';
 import type { AppliedPolicies } from '../control-policies.ts';
 import type { StreamAccess } from './control-access.ts';
 import { type LinkContext, type LinkVerdict, type ReplicaConnection, ReplicaLink } from './replica-link.ts';

@@ -1,8 +1,8 @@
 // The connection to one address of the control plane. Reconnects with backoff whenever the stream ends.
 
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { type Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { type Problem, toProblem } from '../../../runtime/problem.ts';
 import type { StreamAccess } from './control-access.ts';
 import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream.ts';
 

@@ -2,6 +2,10 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, type StatusObject } from '@grpc/grpc-js';
+import { toConnectionError } from '../../../lib/runtime/grpc-connection-error.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import { CHANNEL_OPTIONS } from '../../../lib/wire/channel.ts';
+import { type Received, toDefinition } from '../../../lib/wire/service-definition.ts';
 import {
   ConnectRequestSchema,
   type ConnectResponse,
@@ -9,10 +13,6 @@ import {
   type HelloSchema,
   type Welcome,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { toConnectionError } from '../../../runtime/grpc-connection-error.ts';
-import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { CHANNEL_OPTIONS } from '../../../wire/channel.ts';
-import { type Received, toDefinition } from '../../../wire/service-definition.ts';
 import type { StreamAccess } from './control-access.ts';
 
 /** The sidecar's first message, in which it identifies itself. */

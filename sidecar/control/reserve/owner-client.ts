@@ -7,7 +7,7 @@ import { SHARDS, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
-import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../runtime/clock.ts';
+import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
 import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';

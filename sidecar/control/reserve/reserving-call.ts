@@ -12,7 +12,7 @@ import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { SharedAnswer, SharedGrant } from '../../call/shared-limits.ts';
 import { mayEnforceAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';

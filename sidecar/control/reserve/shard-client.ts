@@ -7,7 +7,7 @@ import { ReserveClient, type Wanted } from '../../../core/lease/sidecar/reserve-
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
-import { toReportMessage } from '../../../wire/report-message.ts';
+import { toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 
 /** The longest wait for an owner that is disconnected or does not reply in time. */

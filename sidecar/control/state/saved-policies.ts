@@ -2,15 +2,15 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../../../common/state-file/replace-file.ts';
-import { SavedFile } from '../../../common/state-file/saved-file.ts';
 import { CLEAN_ID } from '../../../core/call/call.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { digestOf } from '../../../wire/digest.ts';
-import { readWhole } from '../../../wire/field.ts';
-import type { PolicyRevision } from '../../../wire/policies-message.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { isMissing } from '../../../lib/state-file/replace-file.ts';
+import { SavedFile } from '../../../lib/state-file/saved-file.ts';
+import { digestOf } from '../../../lib/wire/digest.ts';
+import { readWhole } from '../../../lib/wire/field.ts';
+import type { PolicyRevision } from '../../../lib/wire/policies-message.ts';
 
 /** Policies that were active, and the lineage of their registry. */
 export type SavedRevision = PolicyRevision & { readonly lineage: string };

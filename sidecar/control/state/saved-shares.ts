@@ -2,13 +2,13 @@
 
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isMissing } from '../../../common/state-file/replace-file.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
 import type { SavedShare } from '../../../core/lease/sidecar/saved-share.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { makeFolderSync } from '../../../runtime/make-folder.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
+import { isMissing } from '../../../lib/state-file/replace-file.ts';
 
 const FILE = 'control-parts.json';
 const FORMAT = 2;

@@ -5,8 +5,8 @@
 
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { makeFolderSync } from '../../../runtime/make-folder.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { LOCK_WAIT_MS, toStateProblem } from '../../state/use-database.ts';
 
 /**

@@ -8,8 +8,8 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket, Server as TlsServer } from 'node:tls';
-import { listen } from '../../../runtime/listen.ts';
-import type { Log } from '../../../runtime/log.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../../transport/http1/head.ts';
 import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-reads.ts';

@@ -3,8 +3,8 @@
 // Invariant: every upstream of a captured host sends to the origin that the client named, and to no other.
 
 import { isIP } from 'node:net';
-import { providerOf } from '../../../common/agent-env/base-urls.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';

@@ -1,9 +1,9 @@
 // Notices on Linux when a descendant of this process is connected to a model host, and so has escaped the capture.
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { clientOfWord } from '../../../common/agent-env/clients.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import { clientOfWord } from '../../../lib/agent-env/clients.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { AddressMatcher, SYSTEM_NAMES } from '../../observe/bypass/address-matcher.ts';
 import { type Destination, toPodRoutes } from '../../observe/bypass/destinations.ts';
 import type { TcpEndpoint } from '../../observe/bypass/endpoint.ts';

@@ -1,8 +1,8 @@
-// Writes the files that the variables of common/agent-env/capture-variables.ts name. None has a secret.
+// Writes the files that the variables of lib/agent-env/capture-variables.ts name. None has a secret.
 
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundleFile, type TrustVariable } from '../../../common/agent-env/capture-variables.ts';
+import { bundleFile, type TrustVariable } from '../../../lib/agent-env/capture-variables.ts';
 import type { Captured } from './captured.ts';
 
 const HOOKS = ['preload.cjs', 'commonjs-entry.cjs', 'sitecustomize.py'];

@@ -3,11 +3,11 @@
 //
 // Invariant: a call is passed to the joined sidecar only if that forwards it to the URL that the client named.
 
-import { providerOf } from '../../../common/agent-env/base-urls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { isLoopback } from '../../../runtime/loopback.ts';
+import { providerOf } from '../../../lib/agent-env/base-urls.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { malformed } from '../../call/denials.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';

@@ -1,8 +1,8 @@
 // Starts to capture the calls that ignore the base URLs (docs/guides/agents-and-providers.md#capture).
 
-import { providerOf } from '../../../common/agent-env/base-urls.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import { providerOf } from '../../../lib/agent-env/base-urls.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { toProxyUrl } from '../../upstream/proxy-dispatcher.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';

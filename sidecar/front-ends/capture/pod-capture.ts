@@ -10,11 +10,11 @@ import {
   ROOT_VARIABLES,
   type TrustVariable,
   tunnelVariables,
-} from '../../../common/agent-env/capture-variables.ts';
-import { CAPTURE_PORT } from '../../../common/agent-env/ports.ts';
-import { isMissing, replaceFile } from '../../../common/state-file/replace-file.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { Problem } from '../../../runtime/problem.ts';
+} from '../../../lib/agent-env/capture-variables.ts';
+import { CAPTURE_PORT } from '../../../lib/agent-env/ports.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts';
 import type { PodCas } from '../../upstream/pod-cas.ts';
 import type { CaptureCertificates, Captured } from './captured.ts';
 import { createCertificates } from './certificates.ts';

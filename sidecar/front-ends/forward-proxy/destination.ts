@@ -1,7 +1,7 @@
 // Parses where a request to the forward proxy goes, and who sends it.
 
-import { RUN_ID } from '../../../common/agent-env/base-urls.ts';
-import { NAME } from '../../../runtime/name-parsers.ts';
+import { RUN_ID } from '../../../lib/agent-env/base-urls.ts';
+import { NAME } from '../../../lib/runtime/name-parsers.ts';
 
 /** A host and a port, in one spelling: the one that is connected to, and that policies match. */
 export type ProxyDestination = {

@@ -2,8 +2,8 @@
 // an ordinary exchange with that host as its upstream. All else is a tunnel.
 
 import type { Denial } from '../../../core/denial/denial.ts';
-import { isLoopback } from '../../../runtime/loopback.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { identityInvalid, malformed } from '../../call/denials.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';

@@ -2,9 +2,9 @@
 // one that the user has named.
 
 import type { Socket } from 'node:net';
-import { providerOf } from '../../../common/agent-env/base-urls.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';

@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { unescape as decode } from 'node:querystring';
-import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { TransferError } from '../../transport/http1/transfer-error.ts';
 import { isInNetworks, toProxyUrl, type UpstreamProxy } from '../../upstream/proxy-dispatcher.ts';
 import { trustedBy, type UpstreamOptions } from '../../upstream/upstream.ts';

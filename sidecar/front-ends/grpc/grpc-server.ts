@@ -7,6 +7,8 @@ import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { listen } from '../../../lib/runtime/listen.ts';
+import { addService, type Handlers } from '../../../lib/wire/service-definition.ts';
 import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import {
@@ -16,8 +18,6 @@ import {
   HealthListResponseSchema,
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../../proto/gen/grpc/health/v1/health_pb.ts';
-import { listen } from '../../../runtime/listen.ts';
-import { addService, type Handlers } from '../../../wire/service-definition.ts';
 import { Admissions } from '../../call/admission.ts';
 import { Connections } from './connections.ts';
 import { createRateLimitService } from './envoy/rate-limit-service.ts';

@@ -12,6 +12,7 @@ import {
 import type { Preview } from '../../../core/decide/decision.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import type { Handlers, Received } from '../../../lib/wire/service-definition.ts';
 import {
   type CheckRequestSchema,
   type CheckResponse,
@@ -30,7 +31,6 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import type { Handlers, Received } from '../../../wire/service-definition.ts';
 import { MAX_HOLD_MS } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';

@@ -2,7 +2,7 @@
 
 import { chmod, lstat, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 
 /** The longest path that both Linux and macOS accept, in bytes and without the terminating zero. */
 const MAX_PATH_BYTES = 103;

@@ -3,7 +3,7 @@
 // concurrency slot, or background calls would bypass that limit. Polling takes none, or it could never get one.
 
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 import { whenRead } from '../../protocol/when-read.ts';

@@ -1,9 +1,9 @@
 // Finds out who makes a request, and for whom. Also reads the client's timeout and retry count from its headers.
 
-import { type Client, clientOfCall, OPENCLAW } from '../../../common/agent-env/clients.ts';
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Delegation } from '../../../core/call/delegation.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { type Client, clientOfCall, OPENCLAW } from '../../../lib/agent-env/clients.ts';
 import type { CallContext } from '../../call/call-context.ts';
 import type { CallRequest } from '../../call/call-request.ts';
 import type { CallTrace } from '../../call/call-tracing.ts';

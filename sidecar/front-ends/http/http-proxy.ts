@@ -2,7 +2,7 @@
 // and drains them. request-router.ts finds out what each request is for.
 
 import { denyStopped } from '../../../core/stops/stop.ts';
-import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { Admissions } from '../../call/admission.ts';
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';

@@ -1,7 +1,7 @@
 // The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
 
-import { type ProviderAddress, providerOf, standardProviders } from '../../../common/agent-env/base-urls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { type ProviderAddress, providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
 import { identityInvalid } from '../../call/denials.ts';
 import { proveUser, type UserProof } from '../../identity/prove-user.ts';
 import type { UserTokens } from '../../identity/user-tokens.ts';

@@ -2,7 +2,7 @@
 // usage option.
 
 import type { Denial } from '../../../core/denial/denial.ts';
-import { inSlices, type Steps } from '../../../runtime/slices.ts';
+import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import { malformed } from '../../call/denials.ts';
 import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
 import { scanOf } from '../../protocol/json/json-outline.ts';

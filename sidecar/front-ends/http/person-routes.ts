@@ -1,7 +1,7 @@
 // The routes of `run` and `serve` for the person at the terminal. Routes that change something need the confirmation
 // code.
 
-import type { PrivateRoutes } from '../../../runtime/health-server.ts';
+import type { PrivateRoutes } from '../../../lib/runtime/health-server.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from '../../identity/confirmation.ts';
 import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';

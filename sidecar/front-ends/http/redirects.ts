@@ -4,7 +4,7 @@
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { Endpoint } from '../../protocol/protocol.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';

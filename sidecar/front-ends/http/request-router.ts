@@ -2,11 +2,11 @@
 // endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
 
 import type { Socket } from 'node:net';
-import { clientOfCall } from '../../../common/agent-env/clients.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { requestProblem } from '../../../runtime/request-problem.ts';
+import { clientOfCall } from '../../../lib/agent-env/clients.ts';
+import { requestProblem } from '../../../lib/runtime/request-problem.ts';
 import { holdBoundMs, USUAL_PATIENCE_MS } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';

@@ -8,7 +8,7 @@ import { UNKNOWN } from '../../../core/call/call.ts';
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
-import { NAME } from '../../../runtime/name-parsers.ts';
+import { NAME } from '../../../lib/runtime/name-parsers.ts';
 import { malformed } from '../../call/denials.ts';
 import { toDenialResponse } from '../../protocol/http/denial-response.ts';
 import type { CallFacts, Service } from '../../protocol/protocol.ts';

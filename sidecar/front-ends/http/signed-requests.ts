@@ -2,7 +2,7 @@
 // covers the body as the client sent it.
 
 import type { Denial } from '../../../core/denial/denial.ts';
-import { inSlices } from '../../../runtime/slices.ts';
+import { inSlices } from '../../../lib/runtime/slices.ts';
 import { identityInvalid, malformed } from '../../call/denials.ts';
 import { fieldValue, withoutFields } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';

@@ -8,7 +8,7 @@ import type { Chain } from '../../../core/chain/chain.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { TracedMessage } from '../../call/call-tracing.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { JsonBody } from '../../protocol/http/json-body.ts';

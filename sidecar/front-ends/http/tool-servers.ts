@@ -2,8 +2,8 @@
 // that their clients cancel.
 
 import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { inSlices, type Steps } from '../../../runtime/slices.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import type { Governor } from '../../call/governor.ts';
 import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
 import { mayBeJson, readJsonInSteps } from '../../protocol/http/json-body.ts';

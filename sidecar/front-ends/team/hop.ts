@@ -7,7 +7,7 @@
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { malformed } from '../../call/denials.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';

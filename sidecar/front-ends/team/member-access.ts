@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { CLEAN_ID } from '../../../core/call/call.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { createClock } from '../../../runtime/clock.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import type { TextsByName } from '../../identity/key-reader.ts';
 import { ProviderTokens } from '../../identity/provider-tokens.ts';
 import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';

@@ -2,8 +2,8 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { oddCharacterHint } from '../../../runtime/odd-character.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { oddCharacterHint } from '../../../lib/runtime/odd-character.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 
 /** The options of a TLS context. */
 export type Pems = { readonly cert?: string; readonly key?: string; readonly ca?: string };

@@ -5,8 +5,8 @@ import { createServer } from 'node:http';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { unavailable } from '../../../core/decide/deny.ts';
-import { listen } from '../../../runtime/listen.ts';
-import { requestProblem } from '../../../runtime/request-problem.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
+import { requestProblem } from '../../../lib/runtime/request-problem.ts';
 import { malformed } from '../../call/denials.ts';
 import {
   bindToHop,

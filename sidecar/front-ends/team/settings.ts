@@ -1,7 +1,7 @@
 // The settings of a team server, and those with which a run joins one.
 
-import { hostPort, string } from '../../../runtime/setting-parsers.ts';
-import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
+import { hostPort, string } from '../../../lib/runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
 export const SERVER_SETTINGS = {

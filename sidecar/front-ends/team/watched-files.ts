@@ -1,7 +1,7 @@
 // A value that is made from files, and made again when they change, so that credentials are renewed without a restart.
 
-import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { readTextFile } from '../../../runtime/text-file.ts';
+import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import { readTextFile } from '../../../lib/runtime/text-file.ts';
 
 const POLL_MS = 500;
 

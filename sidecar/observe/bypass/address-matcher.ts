@@ -3,8 +3,8 @@
 import { lookup, lookupService } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Sighting } from '../../../wire/pod-traffic.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Sighting } from '../../../lib/wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
 import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 

@@ -1,10 +1,10 @@
 // Detects calls that bypass the sidecar of a pod. It runs on a timer, so no call waits for it.
 
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { isLoopback } from '../../../runtime/loopback.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import type { PodTraffic } from '../../../wire/pod-traffic.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import { AddressMatcher, SYSTEM_NAMES } from './address-matcher.ts';
 import type { PodRoutes } from './destinations.ts';

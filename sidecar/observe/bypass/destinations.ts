@@ -1,8 +1,8 @@
 // The destinations that a pod should reach only through its sidecar, and what a direct connection to each proves.
 
 import { isIP } from 'node:net';
-import { providerOf, standardProviders } from '../../../common/agent-env/base-urls.ts';
-import { isLoopback } from '../../../runtime/loopback.ts';
+import { providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import type { Provider } from '../../protocol/providers.ts';
 import type { UpstreamProxy } from '../../upstream/proxy-dispatcher.ts';
 import type { Upstream } from '../../upstream/upstream.ts';

@@ -1,8 +1,8 @@
 // Sets up the detection of calls that bypass the sidecar. It runs only in a pod: elsewhere, other connections may
 // belong to any program.
 
-import { CLIENTS } from '../../../common/agent-env/clients.ts';
-import { CLOSE_GRACE_MS, type ProcessContext } from '../../../runtime/lifecycle.ts';
+import { CLIENTS } from '../../../lib/agent-env/clients.ts';
+import { CLOSE_GRACE_MS, type ProcessContext } from '../../../lib/runtime/lifecycle.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import type { ControlPlane } from '../../control/control-plane.ts';

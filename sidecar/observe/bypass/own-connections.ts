@@ -2,7 +2,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import { formatEndpoint, toPlainAddress } from './endpoint.ts';
 import type { TcpSocket } from './socket-table.ts';
 

@@ -4,7 +4,7 @@
 import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
-import { isMissing } from '../../../common/state-file/replace-file.ts';
+import { isMissing } from '../../../lib/state-file/replace-file.ts';
 import { type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {

@@ -3,10 +3,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod/mini';
-import { SavedFile } from '../../../common/state-file/saved-file.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../wire/pod-traffic.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { SavedFile } from '../../../lib/state-file/saved-file.ts';
+import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../lib/wire/pod-traffic.ts';
 import type { JudgedSighting } from './address-matcher.ts';
 
 const FILE = 'pod-traffic.json';

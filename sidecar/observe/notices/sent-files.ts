@@ -8,9 +8,9 @@ import {
   type NoticeClaim,
   SentInMemory,
   type SentNotices,
-} from '../../../common/notices/sent-notices.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { makeFolder } from '../../../runtime/make-folder.ts';
+} from '../../../lib/notices/sent-notices.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { makeFolder } from '../../../lib/runtime/make-folder.ts';
 
 /** If the folder cannot be used, this process knows only the notices that it has sent itself. Never rejects. */
 export class SentFiles implements SentNotices {

@@ -4,7 +4,7 @@ import { SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
 import type { ReadableSpan } from '@opentelemetry/sdk-trace';
 import type { Call } from '../../../core/call/call.ts';
-import { toHrTime } from '../../../runtime/metric-data.ts';
+import { toHrTime } from '../../../lib/runtime/metric-data.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../../call/call-observer.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { Provider } from '../../protocol/providers.ts';

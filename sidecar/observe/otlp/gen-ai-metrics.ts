@@ -2,8 +2,8 @@
 // not.
 
 import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
-import { createInstruments, type Instruments, type MetricsTable } from '../../../runtime/instruments.ts';
-import type { Telemetry } from '../../../runtime/telemetry.ts';
+import { createInstruments, type Instruments, type MetricsTable } from '../../../lib/runtime/instruments.ts';
+import type { Telemetry } from '../../../lib/runtime/telemetry.ts';
 import type { CallObserver, SettledCall } from '../../call/call-observer.ts';
 import type { Provider } from '../../protocol/providers.ts';
 import { errorOf, known, OPERATIONS, operationOf, providerOf } from './gen-ai-names.ts';

@@ -1,7 +1,7 @@
 // Starts the export to an OpenTelemetry collector if one is configured. Otherwise the rest of this folder is not
 // loaded.
 
-import type { OtlpSettings } from '../../../runtime/otlp/otlp-settings.ts';
+import type { OtlpSettings } from '../../../lib/runtime/otlp/otlp-settings.ts';
 import type { CallObservation, OtlpContext, OtlpParts } from './otlp-context.ts';
 
 /**

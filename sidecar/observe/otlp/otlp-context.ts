@@ -1,8 +1,8 @@
 // The dependencies of the OTLP export.
 
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import type { Telemetry } from '../../../runtime/telemetry.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Telemetry } from '../../../lib/runtime/telemetry.ts';
 import type { CallContext } from '../../call/call-context.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { HostProgram } from '../../call/host-program.ts';

@@ -4,7 +4,7 @@ import { type Attributes, type SpanContext, TraceFlags } from '@opentelemetry/ap
 import { parseTraceParent, TraceState } from '@opentelemetry/core';
 import { RandomIdGenerator } from '@opentelemetry/sdk-trace';
 import { isMap } from '../../../core/common/plain-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { CallTrace, CallTracing, TracedMessage } from '../../call/call-tracing.ts';
 import { detached, type Fields, fieldValue, withoutFields } from '../../transport/http1/fields.ts';
 import type { Upstream } from '../../upstream/upstream.ts';

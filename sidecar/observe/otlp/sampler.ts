@@ -2,10 +2,10 @@
 
 import { ROOT_CONTEXT, type SpanContext, TraceFlags } from '@opentelemetry/api';
 import { SamplingDecision, TraceIdRatioBasedSampler } from '@opentelemetry/sdk-trace';
-import { ratio } from '../../../runtime/otlp/otlp-settings.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { oneOf } from '../../../runtime/setting-parsers.ts';
-import { readSettings, type SettingRow } from '../../../runtime/settings.ts';
+import { ratio } from '../../../lib/runtime/otlp/otlp-settings.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { oneOf } from '../../../lib/runtime/setting-parsers.ts';
+import { readSettings, type SettingRow } from '../../../lib/runtime/settings.ts';
 
 /** `parent` is undefined for a trace that begins here. */
 export type Sampler = (traceId: string, parent: SpanContext | undefined) => boolean;

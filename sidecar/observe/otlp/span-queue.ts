@@ -1,7 +1,7 @@
 // A bounded queue of ended spans on their way to the collector. No call waits for it.
 // The SDK's batch processor reports its drops only to a MeterProvider, and a sidecar has none.
 
-import type { SendToCollector } from '../../../runtime/otlp/collector.ts';
+import type { SendToCollector } from '../../../lib/runtime/otlp/collector.ts';
 
 export const MAX_QUEUED = 2_048;
 /** Encoding a batch blocks calls, so it is small. */

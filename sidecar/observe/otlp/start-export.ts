@@ -2,10 +2,10 @@
 
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import type { ReadableSpan } from '@opentelemetry/sdk-trace';
-import { Collector } from '../../../runtime/otlp/collector.ts';
-import { exportMetrics } from '../../../runtime/otlp/metric-export.ts';
-import type { OtlpSettings } from '../../../runtime/otlp/otlp-settings.ts';
-import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { Collector } from '../../../lib/runtime/otlp/collector.ts';
+import { exportMetrics } from '../../../lib/runtime/otlp/metric-export.ts';
+import type { OtlpSettings } from '../../../lib/runtime/otlp/otlp-settings.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import type { CallObserver } from '../../call/call-observer.ts';
 import { CallSpans } from './call-spans.ts';
 import { GenAiMetrics } from './gen-ai-metrics.ts';

@@ -12,9 +12,9 @@ import { modelName } from '../../../core/estimate/model-family.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { Standing, Warning } from '../../../core/view/standing.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { OTHER } from '../../../runtime/metric-definition.ts';
-import type { CounterSeries } from '../../../runtime/telemetry.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { OTHER } from '../../../lib/runtime/metric-definition.ts';
+import type { CounterSeries } from '../../../lib/runtime/telemetry.ts';
 import {
   type AbandonedCall,
   type CallObserver,

@@ -1,15 +1,15 @@
 // Sets up the decision log, the usage totals and the usage history behind one call recorder.
 
 import { resolve } from 'node:path';
-import { STANDARD_OUTPUT } from '../../../common/agent-env/call-settings.ts';
 import type { HourSums } from '../../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
-import { HISTORY_FILE, openHistory } from '../../../history/sqlite-history.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import { toProblem } from '../../../runtime/problem.ts';
-import { createReopeningWriter } from '../../../runtime/reopening-writer.ts';
+import { STANDARD_OUTPUT } from '../../../lib/agent-env/call-settings.ts';
+import { HISTORY_FILE, openHistory } from '../../../lib/history/sqlite-history.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
+import { createReopeningWriter } from '../../../lib/runtime/reopening-writer.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { OnEvent } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';

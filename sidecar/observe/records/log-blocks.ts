@@ -3,8 +3,8 @@
 import { createReadStream } from 'node:fs';
 import { pipeline, type Transform } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
-import { Problem } from '../../../runtime/problem.ts';
-import { encodingOf } from '../../../runtime/text-file.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { encodingOf } from '../../../lib/runtime/text-file.ts';
 
 type Blocks = AsyncIterable<Buffer>;
 

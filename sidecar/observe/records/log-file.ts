@@ -3,7 +3,7 @@
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { isDecisionId } from '../../call/decision-id.ts';
 import type { LogEntry } from './decision-log.ts';
 import { readLogBlocks } from './log-blocks.ts';

@@ -5,7 +5,7 @@ import type { CustomValues } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
 import { burstOf, waitCausesOf } from '../../../core/denial/violation.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { DecisionRecord, SettlementRecord } from './log-line.ts';
 
 /** Callers choose user and session names, so only enough to recognise one is logged. */

@@ -10,7 +10,7 @@ import { isMap } from '../../../core/common/plain-value.ts';
 import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
 import type { Denial, DenyClass, Reason, Violation, WaitCauses } from '../../../core/denial/denial.ts';
 import { isPriority, type Priorities } from '../../../core/policy/priority.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { isDecisionId } from '../../call/decision-id.ts';
 import type { DecisionOutcome, SETTLE_OUTCOMES } from '../../call/outcomes.ts';
 import type { Waited } from '../../call/waited.ts';

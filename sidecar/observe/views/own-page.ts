@@ -1,14 +1,14 @@
 // Serves the page of a standalone sidecar. This file is loaded only if the page is served.
 
-import type { Admin } from '../../../admin/admin.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
 import { toAllLimits } from '../../../core/view/limit-view.ts';
-import { createPageServer, type PageServer } from '../../../page/server/page-server.ts';
-import type { PageSource } from '../../../page/server/page-source.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Admin } from '../../../lib/admin/admin.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { createPageServer, type PageServer } from '../../../web/server/page-server.ts';
+import type { PageSource } from '../../../web/server/page-source.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import { createLoopbackAccess } from '../../identity/loopback-access.ts';

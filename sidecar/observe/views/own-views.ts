@@ -2,7 +2,7 @@
 
 import { UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import { toAllLimits } from '../../../core/view/limit-view.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
 import type { Workload } from '../../identity/identity.ts';

@@ -3,7 +3,7 @@
 import { policyLabel } from '../../../core/denial/denial.ts';
 import type { PolicyEdit } from '../../../core/page/page-source.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 
 const MAX_EDITS = 200;
 

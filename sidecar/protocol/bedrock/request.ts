@@ -1,7 +1,7 @@
 // Parses the cost from the body of converse, or of invoke for a model that is not Anthropic's. It takes one pass and
 // copies nothing. The families of models use different fields, and none uses the field of another in a different sense.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';

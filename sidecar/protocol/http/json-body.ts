@@ -1,7 +1,7 @@
 // Parses the JSON body of a tool call, and detects duplicate keys, which its server might read differently.
 
 import { isUtf8 } from 'node:buffer';
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { decodeString } from '../json/json-tokens.ts';
 import { takeValue } from '../json/json-value.ts';

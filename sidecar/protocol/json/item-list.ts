@@ -1,6 +1,6 @@
 // Lists the items of one document while it is outlined, and chooses the runs by which later documents recognize them.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item } from './json-scan.ts';
 import { MAX_RUN_BYTES, type Run, type RunFinder, type RunStart } from './known-runs.ts';
 

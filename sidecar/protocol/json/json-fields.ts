@@ -1,6 +1,6 @@
 // Reads selected members of a JSON object, and skips the rest.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { JsonKeyTable, NO_KEY } from './json-keys.ts';
 import type { Item, JsonScan } from './json-scan.ts';
 

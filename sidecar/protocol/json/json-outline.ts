@@ -1,6 +1,6 @@
 // Indexes the long parts of a large JSON document, in steps. With this outline, a scan can skip any value quickly.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { ItemList, type RunAt } from './item-list.ts';
 import { JsonScan, type KnownParts, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';

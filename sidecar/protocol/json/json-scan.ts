@@ -1,7 +1,7 @@
 // A cursor over one complete JSON document. The caller enters the objects that it knows, and reads the fields that it
 // needs. Everything else is skipped, so allocation does not grow with the document.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { type JsonKeyTable, LOOK_ALIKE } from './json-keys.ts';
 import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 

@@ -1,6 +1,6 @@
 // Parses JSON into plain data in steps. `JSON.parse` gets only short pieces, so it never blocks for long.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { JsonScan } from './json-scan.ts';
 import { pieceEnd } from './json-tokens.ts';
 

@@ -2,8 +2,8 @@
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Quote } from '../../../core/prices/quote.ts';
-import { toPrintable } from '../../../runtime/printable.ts';
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { toModelCall } from '../model-call.ts';
 import type { Endpoint, ParsedRequest, UsageReader } from '../protocol.ts';
 import { toId } from '../read-request/request-fields.ts';

@@ -1,6 +1,6 @@
 // The fields of a request for images, audio or video. These APIs take the same fields as JSON or as a form.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { readFieldsInSteps, readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { scanOf } from '../json/json-outline.ts';

@@ -1,6 +1,5 @@
 // The meter for model calls. It prices the estimate before a call and the provider's report after it.
 
-import type { StrictCaps } from '../../../common/agent-env/call-settings.ts';
 import {
   createModelCost,
   createRequestCost,
@@ -17,6 +16,7 @@ import { inDearestMedia } from '../../../core/prices/media-bill.ts';
 import { isGuess, type Price } from '../../../core/prices/price.ts';
 import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../../core/prices/quote.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../../core/prices/spend.ts';
+import type { StrictCaps } from '../../../lib/agent-env/call-settings.ts';
 import type { OutputField } from '../protocol.ts';
 import { CallPricing } from './call-pricing.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';

@@ -1,14 +1,14 @@
 // The prices of a running sidecar, kept up to date from each of their sources.
 
-import type { PriceKeeper } from '../../../common/prices/daily-prices.ts';
-import type { PriceSettings } from '../../../common/prices/price-settings.ts';
-import { type PriceUpdate, unlessOutdated } from '../../../common/prices/price-update.ts';
 import { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../../../core/prices/list/price-list.ts';
 import type { PriceTable } from '../../../core/prices/price-table.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { PriceKeeper } from '../../../lib/prices/daily-prices.ts';
+import type { PriceSettings } from '../../../lib/prices/price-settings.ts';
+import { type PriceUpdate, unlessOutdated } from '../../../lib/prices/price-update.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import { readPriceTable } from './price-file.ts';
 import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
 import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
@@ -74,7 +74,7 @@ export async function openPrices(
     0,
   );
   if (settings.pricesUrl !== undefined) {
-    const { fetchDaily } = await import('../../../common/prices/daily-prices.ts');
+    const { fetchDaily } = await import('../../../lib/prices/daily-prices.ts');
     const stop = fetchDaily({ url: settings.pricesUrl, keeper: local, clock, log, env: process.env });
     lifecycle.onStop('daily prices', stop, 0);
   }

@@ -3,10 +3,10 @@
 import { BUILT_IN, PriceList } from '../../../core/prices/list/price-list.ts';
 import { parsePriceTable } from '../../../core/prices/parse-price-table.ts';
 import type { PriceTable } from '../../../core/prices/price-table.ts';
-import { oddCharacterHint } from '../../../runtime/odd-character.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { jsonHint } from '../../../runtime/syntax-hint.ts';
-import { readTextFile, toPlainText } from '../../../runtime/text-file.ts';
+import { oddCharacterHint } from '../../../lib/runtime/odd-character.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { jsonHint } from '../../../lib/runtime/syntax-hint.ts';
+import { readTextFile, toPlainText } from '../../../lib/runtime/text-file.ts';
 
 /**
  * Reads the table in this file, if one is given. Its entries may name the models of `list`. Throws a Problem (INVALID)

@@ -5,8 +5,8 @@ import { asGuess, type DatedPrice, type PriceBook } from '../../../core/prices/l
 import { bedrockNames } from '../../../core/prices/model-names.ts';
 import { ANY_VARIANT, FREE, lacksTier, type Price } from '../../../core/prices/price.ts';
 import type { Versions } from '../../../core/prices/relatives.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { Seller } from '../protocol.ts';
 
 /**

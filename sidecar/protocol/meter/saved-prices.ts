@@ -3,8 +3,8 @@
 import { unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type PriceUpdate, parsePriceUpdate, unlessOutdated } from '../../../common/prices/price-update.ts';
-import { isMissing, replaceFile } from '../../../common/state-file/replace-file.ts';
+import { type PriceUpdate, parsePriceUpdate, unlessOutdated } from '../../../lib/prices/price-update.ts';
+import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts';
 
 const POLL_MS = 1_000;
 

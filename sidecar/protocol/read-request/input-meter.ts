@@ -1,7 +1,7 @@
 // Collects the estimator's features of one request, in the same pass that skips its messages.
 
 import type { InputFeatures } from '../../../core/estimate/features.ts';
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { takeType } from '../json/json-fields.ts';
 import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';

@@ -2,7 +2,7 @@
 // Only the model must be valid. An unusual value in any other field leads to an estimate, because the provider may
 // accept it.
 
-import { toPrintable } from '../../../runtime/printable.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 
 /** Names and ids are at most this long after cleaning. */

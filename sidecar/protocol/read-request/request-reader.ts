@@ -1,6 +1,6 @@
 // Parses a request body as one JSON object, in one pass and without copying.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { readFieldsInSteps } from '../json/json-fields.ts';
 import type { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';

@@ -1,6 +1,6 @@
 // The items in a request's history, each parsed on demand.
 
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';

@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
 import type { ConversationTurn, NewItem } from '../../../core/runaways/conversation.ts';
-import type { Steps } from '../../../runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';

@@ -3,7 +3,7 @@
 import type { Adaptation } from '../../../core/adaptive/target-watch.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { Metrics } from '../../call/metrics.ts';
 

@@ -2,7 +2,7 @@
 
 import type { ProviderLimit } from '../../../core/adaptive/provider-headroom.ts';
 import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
-import { parseRetryAfterMs } from '../../../runtime/retry-after.ts';
+import { parseRetryAfterMs } from '../../../lib/runtime/retry-after.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
 /** Names of the headers of each limit. OpenAI and Anthropic both count these by the minute. */

@@ -2,7 +2,7 @@
 
 import type { WatchedCall } from '../../../core/adaptive/watched-call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';

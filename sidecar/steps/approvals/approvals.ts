@@ -5,7 +5,6 @@
 // again when it has its reservations. The one exception: it keeps the approval while an equal call of its request waits
 // for a person, because that call would take it.
 
-import { subjectOf } from '../../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
   type ApprovalRequirement,
@@ -19,7 +18,8 @@ import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { showCall } from '../../../core/approvals/shown-call.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type {
   AdmissionStep,
   Objection,

@@ -3,12 +3,12 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ApprovalStore } from '../../../admin/approval-keeper.ts';
-import { appendLines, parseJsonLines } from '../../../common/state-file/json-lines.ts';
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
 
 const RECORD = 'approvals.jsonl';
 

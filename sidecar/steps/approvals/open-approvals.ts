@@ -1,8 +1,12 @@
 // Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
 
-import { ApprovalKeeper, type ApprovalService, type KeeperParts } from '../../../admin/approval-keeper.ts';
 import type { Question } from '../../../core/approvals/approval.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import {
+  ApprovalKeeper,
+  type ApprovalService,
+  type KeeperParts,
+} from '../../../lib/admin/approval-keeper.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';

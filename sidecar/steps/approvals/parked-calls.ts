@@ -5,11 +5,11 @@
 // the same approval.
 
 import { randomUUID } from 'node:crypto';
-import { type ApprovalService, subjectOf } from '../../../admin/approval-keeper.ts';
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import { MAX_OPEN } from '../../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import { type ApprovalService, subjectOf } from '../../../lib/admin/approval-keeper.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 
 /** The interval for looking up answers. */
 const POLL_MS = 250;

@@ -13,9 +13,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { makeFolderSync } from '../../../runtime/make-folder.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 import { mapOf, parseExactly } from '../../protocol/json/json.ts';
 
 const FORMAT = 1;

@@ -5,7 +5,7 @@ import type { Call } from '../../../core/call/call.ts';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { HashedCall, Lineage } from '../../../core/runaways/runaway-rules.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type {
   AdmissionStep,
   Objection,

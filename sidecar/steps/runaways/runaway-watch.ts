@@ -11,7 +11,7 @@ import { toRunawayId } from '../../../core/runaways/quarantine.ts';
 import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaways/runaway-rules.ts';
 import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/runaways/runaway-words.ts';
 import { denyStopped } from '../../../core/stops/stop.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
 import type { OnEvent } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';

@@ -7,12 +7,12 @@
 import type { Stats } from 'node:fs';
 import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isOutOfSpace } from '../../../common/state-file/full-disk.ts';
-import { appendLines, parseJsonLines } from '../../../common/state-file/json-lines.ts';
-import { isMissing } from '../../../common/state-file/replace-file.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { applyAction, parseAction, type StopAction, toActionData } from '../../../core/stops/stop-action.ts';
-import type { Log } from '../../../runtime/log.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { isOutOfSpace } from '../../../lib/state-file/full-disk.ts';
+import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
+import { isMissing } from '../../../lib/state-file/replace-file.ts';
 
 /** The interval for polling the file. */
 const POLL_MS = 200;

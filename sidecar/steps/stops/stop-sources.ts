@@ -12,9 +12,9 @@ import {
   isSameTarget,
   type StopAction,
 } from '../../../core/stops/stop-action.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Lifecycle } from '../../../runtime/lifecycle.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { ActiveRules, StopSource } from '../../call/active-rules.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import { replay, StopFile } from './stop-file.ts';

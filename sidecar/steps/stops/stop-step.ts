@@ -4,7 +4,7 @@ import type { Call } from '../../../core/call/call.ts';
 import { SessionBounds } from '../../../core/decide/session-bounds.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { Mode } from '../../../core/policy/policy.ts';
-import type { Clock } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
 import type { AdmissionStep, Objection, PendingCall } from '../../call/admission-step.ts';
 

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import type { Task } from '../../../core/tasks/task.ts';
 import { toAcceptedText } from '../../../core/tasks/task-text.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';

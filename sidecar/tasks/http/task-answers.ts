@@ -3,8 +3,8 @@
 import { isUtf8 } from 'node:buffer';
 import { isOpen, type ResultHead, type Task } from '../../../core/tasks/task.ts';
 import { pollIntervalMs } from '../../../core/tasks/task-text.ts';
-import { STATUS_CODES } from '../../../runtime/node-http.ts';
-import type { Problem } from '../../../runtime/problem.ts';
+import { STATUS_CODES } from '../../../lib/runtime/node-http.ts';
+import type { Problem } from '../../../lib/runtime/problem.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import type { Tasks } from '../tasks.ts';
 

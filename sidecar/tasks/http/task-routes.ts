@@ -1,7 +1,7 @@
 // The paths below /v1/tasks.
 
 import { isOpen, type Task, type TaskKey } from '../../../core/tasks/task.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';

@@ -11,9 +11,9 @@ import {
   type WorkerId,
 } from '../../../core/tasks/task.ts';
 import type { StoredTask, TaskStore } from '../../../core/tasks/task-store.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { Log } from '../../../runtime/log.ts';
-import { toProblem } from '../../../runtime/problem.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { toProblem } from '../../../lib/runtime/problem.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 

@@ -1,6 +1,6 @@
 // Parses the head of a request or response (RFC 9112). Anything ambiguous is treated as malformed.
 
-import { METHODS } from '../../../runtime/node-http.ts';
+import { METHODS } from '../../../lib/runtime/node-http.ts';
 import { detached, type Fields, fieldValue, parseFields } from './fields.ts';
 
 /** How a body ends: after a number of bytes, at its last chunk, or with the connection. */

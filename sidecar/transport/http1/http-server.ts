@@ -1,7 +1,7 @@
 // An HTTP/1.1 server on node:net. For why it replaces node:http, see docs/adr/0022-an-http-path-of-our-own.md.
 
 import { createServer, type Server } from 'node:net';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { ConnectionSet } from './connection-set.ts';
 import type { RequestHandler, ServerBounds } from './request-handler.ts';
 import { ServerConnection } from './server-connection.ts';

@@ -1,7 +1,7 @@
 // Buffers a request body until it is consumed, and applies backpressure to the client when the buffer is full.
 
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
-import { countBuffer } from '../../../runtime/spent-buffers.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import { countBuffer } from '../../../lib/runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
 

@@ -1,7 +1,7 @@
 // The response to one request. It chooses the framing, and whether the connection is kept.
 
 import type { Socket } from 'node:net';
-import { STATUS_CODES } from '../../../runtime/node-http.ts';
+import { STATUS_CODES } from '../../../lib/runtime/node-http.ts';
 import { NO_BYTES } from './body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, toFieldLines } from './fields.ts';
 import { hasResponseBody, type RequestHead } from './head.ts';

@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { MAX_HEAD_BYTES } from '../../../runtime/head-size.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';

@@ -3,7 +3,7 @@
 
 import { performServerHandshake, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import { METHODS } from '../../../runtime/node-http.ts';
+import { METHODS } from '../../../lib/runtime/node-http.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import { fieldValue, sizeOf } from '../http1/fields.ts';
 import { declaredFraming, type RequestHead } from '../http1/head.ts';

@@ -4,8 +4,8 @@
 // SSO need `--aws-signing any`.
 
 import { timingSafeEqual } from 'node:crypto';
-import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../common/agent-env/container-variables.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
+import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../lib/agent-env/container-variables.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import {
   type Dispatcher,

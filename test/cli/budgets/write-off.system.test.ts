@@ -6,7 +6,7 @@ import { toUsd } from '../../../core/call/usd.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import type { SharesView } from '../../../operator/shares-view.ts';
 import { createFolder } from '../../folder.ts';
-import { startSlack } from '../../notices/mock-slack.ts';
+import { startSlack } from '../../lib/notices/mock-slack.ts';
 import { freePorts, startEtcd } from '../../operator/store/etcd.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';

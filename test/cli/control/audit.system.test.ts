@@ -1,16 +1,16 @@
 // `flyball audit` against a real etcd, and without one.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { createFolder, type Folder } from '../../folder.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { documentOf } from '../../operator/registry/sample-documents.ts';
 import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { flyball } from '../flyball.ts';
 
 describe('flyball audit', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { diagnose } from '../../../cli/doctor/checks.ts';
-import type { PodTraffic } from '../../../wire/pod-traffic.ts';
+import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import { agentPod, HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
 
 const OPENAI = { upstream: 'openai', address: '10.96.0.7:80' };

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { BEFORE_INSTALL_CHECKS } from '../../../cli/doctor/before-install.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
-import { findPrograms } from '../../kube/api-server.ts';
+import { findPrograms } from '../../operator/kube/api-server/api-server.ts';
 import { startEtcd } from '../../operator/store/etcd.ts';
 import { HEALTHY, replicaOf } from './healthy-cluster.ts';
 

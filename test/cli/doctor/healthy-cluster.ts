@@ -9,9 +9,9 @@ import type {
 } from '../../../cli/doctor/resources.ts';
 import { crdOf } from '../../../core/policy/crd/crd.ts';
 import { API_VERSION, POLICY_KINDS } from '../../../core/policy/description.ts';
+import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import type { ControlView } from '../../../operator/control-view.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
-import type { PodTraffic } from '../../../wire/pod-traffic.ts';
 
 export const NOW_MS = Date.parse('2026-01-01T00:00:00Z');
 

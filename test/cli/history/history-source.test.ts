@@ -1,16 +1,16 @@
 // The error messages if a process does not return its usage history.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { adminRoutes } from '../../../admin/admin.ts';
 import type { Terminal } from '../../../cli/command/command.ts';
 import { FOCUS_GROUPS } from '../../../cli/history/focus.ts';
 import { controlHistory, sidecarHistory } from '../../../cli/history/history-source.ts';
 import { showHistory } from '../../../cli/history/show-history.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { createHealthServer } from '../../../runtime/health-server.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { adminRoutes } from '../../../lib/admin/admin.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { createHealthServer } from '../../../lib/runtime/health-server.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 
 const QUERY = { fromMs: 0, toMs: 3_600_000, by: ['agent'] } as const;
 

@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
+import { decodeText } from '../../../lib/runtime/text-file.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
-import { decodeText } from '../../../runtime/text-file.ts';
 import { injectionSettings, PLACE } from '../../operator/inject/settings.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { type Finished, FLYBALL } from '../flyball.ts';

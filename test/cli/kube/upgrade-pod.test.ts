@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ContainerStatus } from '../../../cli/doctor/resources.ts';
 import { upgradePod } from '../../../cli/kube/upgrade-pod.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 
 type Status = Omit<ContainerStatus, 'name'>;
 

@@ -1,12 +1,12 @@
-// `flyball mcp` as a process. With the SDKs it is tested in test/mcp.
+// `flyball mcp` as a process. With the SDKs it is tested in test/sidecar/mcp/sdks.
 
 import { execFileSync } from 'node:child_process';
 import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { MAIL_POLICY, rpcResult, toolCall } from '../../mcp/messages.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { MAIL_POLICY, rpcResult, toolCall } from '../../sidecar/mcp/sdks/messages.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { FLYBALL, flyball, runWords, startFlyball } from '../flyball.ts';
 import { CONFIGS } from './configs.ts';

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { unwrapConfig, wrapConfig } from '../../../cli/mcp/config-wrap.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { readLines, withoutInnerReturns } from '../../../sidecar/mcp/stdio/lines.ts';
 import { damaged } from '../../damaged-text.ts';
 import { inPieces } from '../../sidecar/protocol/cuts.ts';

@@ -1,4 +1,4 @@
-// Policy files as people save them. test/kube/inject-yaml.system.test.ts compares the YAML with kubectl's.
+// Policy files as people save them. test/operator/kube/api-server/inject-yaml.system.test.ts compares the YAML with kubectl's.
 
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

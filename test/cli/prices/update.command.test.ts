@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { toPriceUpdate } from '../../../common/prices/price-update.ts';
+import { toPriceUpdate } from '../../../lib/prices/price-update.ts';
 import { savedPricesFile } from '../../../sidecar/protocol/meter/saved-prices.ts';
 import { createFolder } from '../../folder.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';

@@ -3,11 +3,11 @@
 import { chmodSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { servePage } from '../../../cli/serve/local-page.ts';
-import { Problem } from '../../../runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
 import { createFolder } from '../../folder.ts';
-import { pageAt } from '../../page/server/page-client.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { pageAt } from '../../web/server/page-client.ts';
 import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
 
 function createFiles() {

@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { toolCall } from '../../mcp/messages.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { toolCall } from '../../sidecar/mcp/sdks/messages.ts';
 import { until } from '../../sidecar/until.ts';
 import {
   type Finished,

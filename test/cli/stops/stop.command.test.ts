@@ -2,8 +2,8 @@
 
 import { appendFileSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { adminClient } from '../../../admin/client.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { adminClient } from '../../../lib/admin/client.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';

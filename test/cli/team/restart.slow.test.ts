@@ -1,8 +1,8 @@
 // A restart of the team server loses no call, and no call is executed twice.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { toolCall } from '../../mcp/messages.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { toolCall } from '../../sidecar/mcp/sdks/messages.ts';
 import { until } from '../../sidecar/until.ts';
 import { CHAT, chat, startTeam, statusOf } from './team.ts';
 

@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { HASTY, personAt } from '../../sidecar/steps/approvals/world.ts';
 import { callerAt } from '../../sidecar/tasks/world.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { coarsenInSteps, weightOf } from '../../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
-import { atOnce } from '../../../runtime/slices.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
 import { grouped, START_MS, sumOf } from '../../operator/history/sample-sums.ts';
 
 const coarsen = (...given: Parameters<typeof coarsenInSteps>) => atOnce(coarsenInSteps(...given));

@@ -2,7 +2,16 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DIMENSIONS, HOUR_MS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
-import { answerOf, anySum, BY_TEAM, EVER, floodOfTags, START_MS, sorted, sumOf } from '../../history/sums.ts';
+import {
+  answerOf,
+  anySum,
+  BY_TEAM,
+  EVER,
+  floodOfTags,
+  START_MS,
+  sorted,
+  sumOf,
+} from '../../lib/history/sums.ts';
 
 it('with room, each hour and combination of names has one row with its sum', () => {
   fc.assert(

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
 import { parseSpan } from '../../../core/history/time-span.ts';
 import { toReport } from '../../../core/history/usage-report.ts';
-import { sumOf } from '../../history/sums.ts';
+import { sumOf } from '../../lib/history/sums.ts';
 
 /** A Wednesday, 00:30 in Paris, three days after summer time began. */
 const NOW = { wallMs: Date.parse('2026-03-31T22:30Z'), timeZone: 'Europe/Paris' };

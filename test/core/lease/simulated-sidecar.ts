@@ -13,11 +13,11 @@ import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.t
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import { readReport } from '../../../lib/wire/report-message.ts';
 import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
 import { ReservingCall } from '../../../sidecar/control/reserve/reserving-call.ts';
 import { ShardClient } from '../../../sidecar/control/reserve/shard-client.ts';
-import { readReport } from '../../../wire/report-message.ts';
 import { createDecider } from '../decide/obedient-callers.ts';
 import { createCall } from '../sample-rules.ts';
 import type { Agenda } from './agenda.ts';

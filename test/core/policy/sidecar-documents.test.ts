@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { LastGoodPolicies } from '../../../core/policy/last-good-policies.ts';
 import { toSidecarDocuments } from '../../../core/policy/sidecar-documents.ts';
-import { atOnce } from '../../../runtime/slices.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
 import { withLimit, withSpec, writtenLimit } from './policies.ts';
 
 const send = (document: object) => toSidecarDocuments(JSON.stringify(document));

@@ -2,14 +2,14 @@
 
 import { create } from '@bufbuild/protobuf';
 import { expect, it, onTestFinished } from 'vitest';
-import { ApprovalKeeper } from '../../../admin/approval-keeper.ts';
 import { REQUEST_MS } from '../../../core/approvals/approval.ts';
+import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/steps/approvals/world.ts';
 import { until } from '../../sidecar/until.ts';

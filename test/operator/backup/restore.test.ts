@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
 import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
@@ -22,7 +23,6 @@ import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 
 const DAY_MS = 24 * HOUR_MS;

@@ -6,13 +6,13 @@ import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
 import { toGiveBackWords, type WriteOff } from '../../../core/budgets/write-off.ts';
 import type { LostShare } from '../../../core/lease/owner/held-share.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
 import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';
 import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
-import { Problem } from '../../../runtime/problem.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 
 const clock = createFakeClock();

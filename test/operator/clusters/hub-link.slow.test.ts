@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type ChunkReport, type Draw, MOST_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
+import type { LogFields } from '../../../lib/runtime/log.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
 import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
-import type { LogFields } from '../../../runtime/log.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';

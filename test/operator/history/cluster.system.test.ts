@@ -1,13 +1,13 @@
 // Real sidecars, two processes of `flyball control` and a real etcd, judged by the books of the mock provider.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { ROUTES } from '../../../admin/admin.ts';
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
+import { ROUTES } from '../../../lib/admin/admin.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
 import { unpack } from '../../../operator/history/packed.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { startFlyball } from '../../cli/flyball.ts';
 import { createFolder } from '../../folder.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';

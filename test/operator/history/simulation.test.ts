@@ -3,15 +3,15 @@
 
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { readUsage } from '../../../lib/wire/usage-message.ts';
 import { foldJournal, type PieceRooms, ROOMS } from '../../../operator/history/journal-fold.ts';
 import { UsageIntake } from '../../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
 import { UsageOutbox } from '../../../sidecar/control/usage-reporter.ts';
-import { readUsage } from '../../../wire/usage-message.ts';
 import { randomFrom } from '../../core/workloads.ts';
 import { EVER, grouped, START_MS, sorted, sumOf } from './sample-sums.ts';
 

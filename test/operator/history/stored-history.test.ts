@@ -2,6 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DAY_MS } from '../../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { MAX_AGE_MS, MAX_REPORT_ROWS } from '../../../lib/wire/usage-message.ts';
 import { JOURNAL_SLOTS, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';
 import { foldJournal, ROOMS } from '../../../operator/history/journal-fold.ts';
 import { MAX_OF_NAMESPACE, UsageIntake } from '../../../operator/history/replica-history.ts';
@@ -15,8 +17,6 @@ import {
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { MAX_AGE_MS, MAX_REPORT_ROWS } from '../../../wire/usage-message.ts';
 import { EVER, START_MS, sorted, sumOf } from './sample-sums.ts';
 
 let store: Store;

@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { hookVariables, POD_HOOK_FOLDER } from '../../../common/agent-env/capture-variables.ts';
+import { hookVariables, POD_HOOK_FOLDER } from '../../../lib/agent-env/capture-variables.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
 import { environmentOf, patched } from './kubelet.ts';

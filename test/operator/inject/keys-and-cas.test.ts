@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
-import { KEY_PLACEHOLDER } from '../../../common/agent-env/key-placeholder.ts';
+import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Container, Pod, Volume } from '../../../operator/inject/pod.ts';
 import { environmentOf, patched } from './kubelet.ts';

@@ -1,11 +1,11 @@
 // What an installation of the tests decides.
 
+import { readSettings } from '../../../lib/runtime/settings.ts';
 import {
   INJECTION_SETTINGS,
   type InjectionSettings,
   toInjectionSettings,
 } from '../../../operator/inject/injection-settings.ts';
-import { readSettings } from '../../../runtime/settings.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 
 const GIVEN = new Map([

@@ -1,4 +1,4 @@
-// The amounts that docs/kubernetes/install.md#cpu-and-memory-of-sidecars promises. test/kube/resources.system.test.ts asks a real API server whether it admits them.
+// The amounts that docs/kubernetes/install.md#cpu-and-memory-of-sidecars promises. test/operator/kube/api-server/resources.system.test.ts asks a real API server whether it admits them.
 
 import { describe, expect, it } from 'vitest';
 import { injectSidecar } from '../../../operator/inject/injection.ts';

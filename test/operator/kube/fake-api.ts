@@ -1,9 +1,9 @@
 // An API server in memory: resources with versions, lists in pages, watches, and whatever a test makes of them.
 
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { WatchEvent } from '../../../operator/kube/api/api-client.ts';
 import type { ApiRequest } from '../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
-import { Problem } from '../../../runtime/problem.ts';
 
 type Metadata = Readonly<Record<string, unknown>>;
 type Logged = { readonly version: number; readonly collection: string; readonly event: WatchEvent };

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import {
   CLAIMS,
   type Cluster,
@@ -10,7 +11,6 @@ import {
 import { Membership } from '../../../operator/membership/membership.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
 

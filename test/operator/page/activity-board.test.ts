@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
+import { toActivityText } from '../../../lib/wire/activity-message.ts';
 import { ActivityBoard } from '../../../operator/page/activity-board.ts';
-import { toActivityText } from '../../../wire/activity-message.ts';
 
 const STREAM = {};
 

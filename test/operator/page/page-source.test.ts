@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
-import { atOnce } from '../../../runtime/slices.ts';
-import { toUsageMessageInSteps } from '../../../wire/usage-message.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
+import { toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';

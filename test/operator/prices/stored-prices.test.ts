@@ -1,16 +1,16 @@
 // The daily fetch, with the store of a control plane as its keeper.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { fetchIfDue } from '../../../common/prices/daily-prices.ts';
 import { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { PriceList } from '../../../core/prices/list/price-list.ts';
+import { fetchIfDue } from '../../../lib/prices/daily-prices.ts';
+import type { LogFields } from '../../../lib/runtime/log.ts';
 import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
-import type { LogFields } from '../../../runtime/log.ts';
 import { createFolder } from '../../folder.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';
 import { inputDollars, miniAt, priceOf } from '../../prices.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';

@@ -7,7 +7,7 @@ import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { readEntry } from '../../../operator/registry/registry-layout.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { documentOf } from './sample-documents.ts';
 
 /** The record after these sets were active, one after the other. A set: limits by policy. */

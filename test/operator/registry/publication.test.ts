@@ -1,9 +1,13 @@
 import { toBinary } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
+import {
+  MAX_POLICIES_BYTES,
+  MAX_RESPONSE_BYTES,
+  toPoliciesMessage,
+} from '../../../lib/wire/policies-message.ts';
 import { planPublication } from '../../../operator/registry/publication.ts';
 import { toResponse } from '../../../operator/sidecars/sidecar-stream.ts';
 import { ConnectResponseSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { MAX_POLICIES_BYTES, MAX_RESPONSE_BYTES, toPoliciesMessage } from '../../../wire/policies-message.ts';
 import { documentOf } from './sample-documents.ts';
 
 const publisher = { at: '', by: 'tester', lineage: 'one', authors: new Map<string, string>() };

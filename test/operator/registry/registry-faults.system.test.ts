@@ -2,12 +2,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { startEtcd } from '../store/etcd.ts';
 import { documentOf } from './sample-documents.ts';

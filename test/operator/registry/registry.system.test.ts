@@ -14,7 +14,7 @@ import {
   readEntry,
 } from '../../../operator/registry/registry-layout.ts';
 import type { Store, StoreChange } from '../../../operator/store/store.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { createEtcdWorld, createMemoryWorld, type StoreWorld } from '../store/store-worlds.ts';
 import { documentOf } from './sample-documents.ts';

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { claimKey } from '../../../operator/membership/cluster-layout.ts';
 import { UseTable } from '../../../operator/shards/use-table.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
 
 const SHARD = 7;
 

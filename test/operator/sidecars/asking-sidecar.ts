@@ -4,9 +4,9 @@ import { createRequestCost } from '../../../core/call/cost.ts';
 import { type CostVector, createCostVector } from '../../../core/call/unit.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
+import { readReply } from '../../../lib/wire/reply-message.ts';
+import { toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { Owners } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { readReply } from '../../../wire/reply-message.ts';
-import { toReportMessage } from '../../../wire/report-message.ts';
 import { createCall } from '../../core/sample-rules.ts';
 import { ControlClient } from './control-client.ts';
 

@@ -2,14 +2,14 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, credentials, Metadata, type StatusObject } from '@grpc/grpc-js';
+import type { createTlsChannel } from '../../../lib/runtime/grpc-tls.ts';
+import { type Received, toDefinition } from '../../../lib/wire/service-definition.ts';
 import {
   ConnectRequestSchema,
   type ConnectResponse,
   ControlService,
   type HelloSchema,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import type { createTlsChannel } from '../../../runtime/grpc-tls.ts';
-import { type Received, toDefinition } from '../../../wire/service-definition.ts';
 import { until } from '../../sidecar/until.ts';
 
 type Said = NonNullable<MessageInitShape<typeof ConnectRequestSchema>['message']>;

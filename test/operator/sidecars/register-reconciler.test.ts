@@ -11,7 +11,7 @@ import { RegisterReconciler } from '../../../operator/sidecars/register-reconcil
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createFakeClock, type FakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
 import { sidecarOf } from './sample-sidecar.ts';

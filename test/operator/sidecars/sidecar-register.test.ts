@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { LEASE_MEMORY_MS } from '../../../core/lease/protocol/clocks.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import {
   forgottenKey,
   MISSED_MS,
@@ -11,8 +12,7 @@ import {
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
 import { sidecarOf } from './sample-sidecar.ts';

@@ -1,15 +1,15 @@
 // Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { adminClient } from '../../../admin/client.ts';
 import { applyStop } from '../../../cli/stops/commands.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
+import { adminClient } from '../../../lib/admin/client.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
 import { ControlStops } from '../../../sidecar/control/control-stops.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';

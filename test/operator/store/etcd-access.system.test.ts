@@ -3,13 +3,13 @@
 import { copyFileSync } from 'node:fs';
 import { Etcd3, Range } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Secret } from '../../../lib/runtime/secret.ts';
+import { writeHostPort } from '../../../lib/runtime/setting-parsers.ts';
 import type { EtcdAddress } from '../../../operator/store/etcd-client.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../../operator/store/etcd-settings.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { Secret } from '../../../runtime/secret.ts';
-import { writeHostPort } from '../../../runtime/setting-parsers.ts';
 import { type Certificate, createCertificate } from '../../certificate.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';

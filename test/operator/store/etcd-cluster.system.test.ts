@@ -1,9 +1,9 @@
 // An etcd of three members, of which some are away.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, leaderFirst, startEtcdCluster } from './etcd.ts';
 

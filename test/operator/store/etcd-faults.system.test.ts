@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import type { EventEmitter } from 'node:events';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import {
@@ -12,7 +13,6 @@ import {
   type EtcdWatcherPace,
 } from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { startRelay } from '../../sidecar/front-ends/grpc/relay.ts';
 import { until } from '../../sidecar/until.ts';
 import { type Etcd, startEtcd } from './etcd.ts';
@@ -74,7 +74,7 @@ describe('one etcd', () => {
   it('that stalls keeps no process from ending whose store is closed', async () => {
     const script = `
       const { createEtcdStore } = await import(${JSON.stringify(new URL('../../../operator/store/etcd-store.ts', import.meta.url).href)});
-      const { createClock } = await import(${JSON.stringify(new URL('../../../runtime/clock.ts', import.meta.url).href)});
+      const { createClock } = await import(${JSON.stringify(new URL('../../../lib/runtime/clock.ts', import.meta.url).href)});
       const store = createEtcdStore({ address: { urls: [new URL('${etcd.url}')] }, clock: createClock() });
       await store.lease(60_000, () => undefined);
       await new Promise((resolve) => store.watch('/', resolve));

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { grantLease, type LeaseOptions } from '../../../operator/store/etcd-lease.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
 it('is believed in for its time from the sending of the request, less a margin and what the machine slept', async () => {
   const clock = createFakeClock();

@@ -1,10 +1,10 @@
 // Where stores can be opened in tests: in memory, and on a real etcd.
 
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { startEtcd } from './etcd.ts';
 
 /** Keys that several stores can be opened on. */

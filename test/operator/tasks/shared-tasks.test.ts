@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { putTask, TASKS_PREFIX, toTaskEntry } from '../../../operator/tasks/task-layout.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { Problem } from '../../../runtime/problem.ts';
 import { sampleTask } from '../../core/tasks/sample-task.ts';
 import { startScripted } from '../../sidecar/control/controlled.ts';
 import { startRecorder, startTaskSidecar, startWorld, taskPolicy } from '../../sidecar/tasks/world.ts';

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { createTelemetry } from '../../../runtime/telemetry.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import type { A2aNews } from '../../../sidecar/a2a/answer.ts';
 import { Delegations, LINGER_MS } from '../../../sidecar/a2a/delegations.ts';
 import { RemoteTasks } from '../../../sidecar/a2a/remote-task.ts';

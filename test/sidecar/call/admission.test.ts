@@ -7,7 +7,7 @@ import type { CallsResult } from '../../../sidecar/call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../../sidecar/call/allowed-call.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
 import { createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 /** Two calls of each tool a year. */

@@ -5,7 +5,7 @@ import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
 import { arriving, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const ONE = {

@@ -3,15 +3,15 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
-import { createClock } from '../../../runtime/clock.ts';
-import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { createMetrics } from '../../../sidecar/call/metrics.ts';
 import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { defaultSettings, WORKLOAD } from '../defaults.ts';
 import { policyOf } from '../governed.ts';

@@ -9,7 +9,7 @@ import type { SharedAnswer } from '../../../sidecar/call/shared-limits.ts';
 import type { Waited } from '../../../sidecar/call/waited.ts';
 import type { Hold } from '../../../sidecar/call/waiting-calls.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
 const shape = { capacity: 1, limit: 1, windowMs: 60_000 };
 const shared = createRule({ limit: 'shared', shape, shared: true });

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { costOf, createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
 const HOUR_MS = 3_600_000;
 const SPENT_BY_ONE = createRule({

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { observeProcess } from '../../../runtime/instruments.ts';
-import type { MetricDefinition } from '../../../runtime/metric-definition.ts';
-import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { observeProcess } from '../../../lib/runtime/instruments.ts';
+import type { MetricDefinition } from '../../../lib/runtime/metric-definition.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { createMetrics, METRICS, toStatusClass } from '../../../sidecar/call/metrics.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
-import { parsePrometheusText } from '../../runtime/prometheus-text.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
 
 const DEFINITIONS: readonly MetricDefinition[] = Object.values(METRICS);
 

@@ -2,10 +2,10 @@
 
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
-import { ApprovalKeeper } from '../../../admin/approval-keeper.ts';
+import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts';
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';

@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
-import { digestOfLabels } from '../../../wire/pod-labels.ts';
+import { digestOfLabels } from '../../../lib/wire/pod-labels.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import type { Governed } from '../governed.ts';

@@ -1,7 +1,7 @@
 // What happens to calls while the owners of their shared limits are unavailable.
 
 import { describe, expect, it } from 'vitest';
-import { parsePrometheusText } from '../../runtime/prometheus-text.ts';
+import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { call, callMany, readiness, startControlled, startScripted } from './controlled.ts';

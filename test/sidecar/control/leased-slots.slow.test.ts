@@ -1,9 +1,9 @@
 // Real sidecars and real control replicas under a concurrency limit, through an outage.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { HELD_SHARES_PREFIX } from '../../../operator/shards/held-shares-table.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
-import { createClock } from '../../../runtime/clock.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';

@@ -8,6 +8,12 @@ import { planShard } from '../../../core/lease/owner/shard-rules.ts';
 import type { SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
+import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
+import { toPoliciesMessage } from '../../../lib/wire/policies-message.ts';
+import { toReplyMessage } from '../../../lib/wire/reply-message.ts';
+import { readReport } from '../../../lib/wire/report-message.ts';
+import { addService, type Received } from '../../../lib/wire/service-definition.ts';
 import {
   type ConnectRequestSchema,
   type ConnectResponse,
@@ -18,12 +24,6 @@ import {
   type OwnersSchema,
   type PoliciesApplied,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { listen } from '../../../runtime/listen.ts';
-import type { PodLabels } from '../../../wire/pod-labels.ts';
-import { toPoliciesMessage } from '../../../wire/policies-message.ts';
-import { toReplyMessage } from '../../../wire/reply-message.ts';
-import { readReport } from '../../../wire/report-message.ts';
-import { addService, type Received } from '../../../wire/service-definition.ts';
 import { createTextSource } from '../../text-source.ts';
 
 type Stream = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;

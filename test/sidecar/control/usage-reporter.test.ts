@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { HourSum } from '../../../core/history/hour-sum.ts';
-import { createClock } from '../../../runtime/clock.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import { type ReportStream, UsageReporter } from '../../../sidecar/control/usage-reporter.ts';
 import { sumOf } from '../../operator/history/sample-sums.ts';
 import { until } from '../until.ts';

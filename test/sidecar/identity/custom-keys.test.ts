@@ -12,7 +12,6 @@ import {
 import { SidecarClient } from '../../../sidecar/mcp/stdio/sidecar-client.ts';
 import type { LimitsView } from '../../../sidecar/observe/views/limits-view.ts';
 import { createFolder } from '../../folder.ts';
-import { toolCall } from '../../mcp/messages.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { FakeApi } from '../../operator/kube/fake-api.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -21,6 +20,7 @@ import { startProxy } from '../front-ends/forward-proxy/world.ts';
 import { CHAT, startWorld } from '../front-ends/grpc/world.ts';
 import { connect, RESPONSES, startWorld as startSocketWorld } from '../front-ends/websocket/world.ts';
 import { type Governed, policyOf } from '../governed.ts';
+import { toolCall } from '../mcp/sdks/messages.ts';
 import { startWorld as startTaskWorld, taskPolicy } from '../tasks/world.ts';
 import { until } from '../until.ts';
 import { createIssuer } from './token-issuer.ts';

@@ -3,14 +3,14 @@
 import { generateKeyPairSync } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createLifecycle } from '../../../runtime/lifecycle.ts';
-import type { LogFields } from '../../../runtime/log.ts';
+import { createLifecycle } from '../../../lib/runtime/lifecycle.ts';
+import type { LogFields } from '../../../lib/runtime/log.ts';
 import { ProviderTokens } from '../../../sidecar/identity/provider-tokens.ts';
 import { ownKeysUrl } from '../../../sidecar/identity/user-keys.ts';
 import { openSettings } from '../../../sidecar/settings/open-settings.ts';
 import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { defaultSettings } from '../defaults.ts';

@@ -4,7 +4,7 @@ import { openUserTokens } from '../../../sidecar/identity/open-user-tokens.ts';
 import type { TokenCheck, UserTokens } from '../../../sidecar/identity/user-tokens.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { createFolder } from '../../folder.ts';
-import { createFakeClock, type FakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';
 import { createIssuer } from './token-issuer.ts';

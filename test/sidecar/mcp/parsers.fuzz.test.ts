@@ -2,15 +2,15 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../runtime/slices.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
 import { contradictsBody, findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
 import { editLists } from '../../../sidecar/mcp/own-responses.ts';
 import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../sidecar/protocol/json/json.ts';
 import { MessageStream } from '../../../sidecar/protocol/response/edited-response.ts';
 import { damaged } from '../../damaged-text.ts';
-import { rpcResult, toolCall } from '../../mcp/messages.ts';
 import { inPieces } from '../protocol/cuts.ts';
+import { rpcResult, toolCall } from './sdks/messages.ts';
 
 const anyValue = fc.jsonValue({ maxDepth: 3 });
 const toolLists = fc.array(fc.record({ name: fc.constantFrom('hidden', 'shown'), schema: anyValue }));

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../runtime/slices.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
 import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { STEP_BYTES, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';

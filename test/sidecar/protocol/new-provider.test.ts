@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { baseUrls } from '../../../common/agent-env/base-urls.ts';
+import { baseUrls } from '../../../lib/agent-env/base-urls.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../../sidecar/protocol/providers.ts';
 import { injectionSettings } from '../../operator/inject/settings.ts';

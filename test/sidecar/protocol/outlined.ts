@@ -1,6 +1,6 @@
 // Every kind of request, and scans that read it in steps of a chosen size.
 
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { embedContent, embedContents } from '../../../sidecar/protocol/gemini/embeddings/endpoint.ts';
 import { generate } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';

@@ -1,6 +1,6 @@
 // The turn of a request, read as a sidecar does: from the bounds that its endpoint has noted.
 
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
 import { type ReadTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { ENDPOINTS, outlined } from './outlined.ts';

@@ -7,9 +7,9 @@ import {
   governedEnvironment,
   overriddenProviders,
 } from '../../../cli/serve/environment.ts';
+import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
-import { upstreams } from '../../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { REGIONS } from '../../../sidecar/protocol/vertex/regions.ts';
 import type {

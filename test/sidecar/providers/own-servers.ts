@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { createGunzip, gzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
-import { upstreams } from '../../../runtime/name-parsers.ts';
+import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../governed.ts';

@@ -2,7 +2,7 @@
 
 import { onTestFinished } from 'vitest';
 import { allUpstreams, governedEnvironment, overriddenProviders } from '../../../cli/serve/environment.ts';
-import { upstreams as upstreamsParser } from '../../../runtime/name-parsers.ts';
+import { upstreams as upstreamsParser } from '../../../lib/runtime/name-parsers.ts';
 import { DEAD_UPSTREAM, type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { type Hosts, startHosts } from './hosts.ts';
 

@@ -13,7 +13,7 @@ import { budgetAct } from '../../core/budgets/actions.ts';
 import { budgetOf, HOUR_MS, ruleOf } from '../../core/decide/crashing-process.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const LIMIT = 200;

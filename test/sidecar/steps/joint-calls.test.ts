@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const SUM = {

@@ -5,7 +5,7 @@ import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { AdmissionStep } from '../../../sidecar/call/admission-step.ts';
 import { denial } from '../../../sidecar/call/denials.ts';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const CLOSED = denial('FORBIDDEN', 'TOOL_RESTRICTED', 'Deploys wait for the window.');

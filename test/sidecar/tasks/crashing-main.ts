@@ -1,7 +1,7 @@
 // A sidecar that kills itself before or after one kind of durable write, as kill -9 would. It sends its URL to its parent.
 
 import type { TaskWrite } from '../../../core/tasks/task.ts';
-import { Secret } from '../../../runtime/secret.ts';
+import { Secret } from '../../../lib/runtime/secret.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import { type GovernedOptions, startGoverned } from '../governed.ts';

@@ -20,9 +20,9 @@ import {
 } from '@modelcontextprotocol/sdk/types.js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rpc, rpcResult } from '../../mcp/messages.ts';
-import { withId } from '../../mcp/odd-ids.ts';
 import type { GovernedOptions } from '../governed.ts';
+import { rpc, rpcResult } from '../mcp/sdks/messages.ts';
+import { withId } from '../mcp/sdks/odd-ids.ts';
 import { until } from '../until.ts';
 import { createState, serve, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 

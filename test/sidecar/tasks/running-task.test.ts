@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { SharedCapacity } from '../../../core/common/member-share.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/tasks/task.ts';
-import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { stopping } from '../../../sidecar/call/denials.ts';
 import { createMetrics } from '../../../sidecar/call/metrics.ts';
 import { sendResponse, toJsonResponse } from '../../../sidecar/protocol/response/send-response.ts';
@@ -16,7 +16,7 @@ import type { TaskRequest } from '../../../sidecar/tasks/task-request.ts';
 import type { RequestHead } from '../../../sidecar/transport/http1/head.ts';
 import type { Messages } from '../../../sidecar/transport/http1/request-handler.ts';
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
-import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 
 const WAIT: Denial = { ...stopping(1), waitMs: 500 };

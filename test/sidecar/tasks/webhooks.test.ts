@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Secret } from '../../../runtime/secret.ts';
-import { webhookKeys } from '../../../runtime/webhook-keys.ts';
+import { Secret } from '../../../lib/runtime/secret.ts';
+import { webhookKeys } from '../../../lib/runtime/webhook-keys.ts';
 import { SILENT } from '../../silent-log.ts';
 import { until } from '../until.ts';
 import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts';

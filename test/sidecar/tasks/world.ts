@@ -3,7 +3,7 @@
 import { createServer, type IncomingHttpHeaders, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
 import { createFolder } from '../../folder.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';

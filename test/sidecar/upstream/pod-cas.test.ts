@@ -6,7 +6,7 @@ import { createServer } from 'node:https';
 import { connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';

@@ -5,7 +5,7 @@ import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { KEY_PLACEHOLDER } from '../../../common/agent-env/key-placeholder.ts';
+import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
 import { readRecord, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';

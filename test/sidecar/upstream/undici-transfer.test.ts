@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createSecureServer } from 'node:http2';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { listen } from '../../../runtime/listen.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { IncomingBody } from '../../../sidecar/transport/http1/incoming-body.ts';
 import { createProxyDispatcher } from '../../../sidecar/upstream/proxy-dispatcher.ts';
 import { createAuthority } from '../../certificate.ts';

@@ -11,6 +11,7 @@ import type { Denial } from '../../../../core/denial/denial.ts';
 import { countedViolations, limitName } from '../../../../core/denial/violation.ts';
 import { RecentTable } from '../../../../core/runaways/recent-table.ts';
 import type { Standing } from '../../../../core/view/standing.ts';
+import type { Handlers, Received } from '../../../../lib/wire/service-definition.ts';
 import {
   RateLimitResponse_Code as Code,
   type RateLimitRequestSchema,
@@ -20,7 +21,6 @@ import {
   type RateLimitService,
   RateLimitResponse_RateLimit_Unit as TimeUnit,
 } from '../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
-import type { Handlers, Received } from '../../../../wire/service-definition.ts';
 import { Admission } from '../../../call/admission.ts';
 import type { AllowedCall } from '../../../call/allowed-call.ts';
 import type { UnqueuedRequest } from '../../../call/call-request.ts';

@@ -1,6 +1,6 @@
 // The error events of Responses over WebSocket. They carry the status and the headers that HTTP would have had.
 
-import { CODEX } from '../../../../common/agent-env/clients.ts';
+import { CODEX } from '../../../../lib/agent-env/clients.ts';
 import { type JsonObject, mapOf, numberOf, parseJson } from '../../../protocol/json/json.ts';
 import type { HttpResponse } from '../../../protocol/protocol.ts';
 import type { Fields } from '../../../transport/http1/fields.ts';

@@ -1,7 +1,7 @@
 // Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
 // after the other, as they do at the provider.
 
-import { CODEX } from '../../../../common/agent-env/clients.ts';
+import { CODEX } from '../../../../lib/agent-env/clients.ts';
 import { malformed } from '../../../call/denials.ts';
 import { CLIENT_HEADER } from '../../../identity/header-roles.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';

@@ -1,6 +1,6 @@
 // Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps, takeType } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

@@ -1,7 +1,7 @@
 // The `Endpoint` for converse and converse-stream.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';

@@ -1,6 +1,6 @@
 // The `Endpoint` for invoke and invoke-with-response-stream, whose bodies are those of the model's maker.
 
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { messages } from '../../anthropic/messages/endpoint.ts';
 import { parseInSteps as parseMessages } from '../../anthropic/messages/request.ts';
 import { tools as messagesTools } from '../../anthropic/messages/tools/dialect.ts';

@@ -1,6 +1,6 @@
 // Parses the cost from the bodies of embedContent and batchEmbedContents, in one pass and without copying.
 
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

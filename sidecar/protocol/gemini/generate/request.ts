@@ -1,7 +1,7 @@
 // Parses the cost from the body of generateContent, in one pass and without copying. The API accepts each field in both
 // camelCase and snake_case.
 
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

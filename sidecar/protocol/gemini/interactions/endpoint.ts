@@ -1,7 +1,7 @@
 // The `Endpoint`s for POST /interactions and /decisions, which has a part of its format. Tool calls in their answers are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

@@ -1,6 +1,6 @@
 // The `Endpoint`s of Ollama's own API.
 
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { turns } from '../../openai/chat/turns.ts';
 import type { Endpoint } from '../../protocol.ts';

@@ -1,6 +1,6 @@
 // Parses the cost from the bodies of Ollama's own API, in one pass and without copying.
 
-import type { Steps } from '../../../../runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
 import { readFields } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';

@@ -1,7 +1,7 @@
 // Parses the cost and the caller from the body of POST /chat/completions or the older POST /completions, in one pass
 // and without copying.
 
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';

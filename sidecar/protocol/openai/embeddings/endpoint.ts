@@ -1,7 +1,7 @@
 // The `Endpoint` for POST /embeddings.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

@@ -1,6 +1,6 @@
 // Finds the model that draws for the `image_generation` tool of a response. Its usage does not name it.
 
-import type { Steps } from '../../../../runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';

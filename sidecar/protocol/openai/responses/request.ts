@@ -1,7 +1,7 @@
 // Parses the cost and the caller from the body of POST /responses, in one pass and without copying.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';

@@ -1,7 +1,7 @@
 // The `Endpoint` for `predict` of a model that embeds text.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { parseInstancesInSteps } from '../../gemini/embeddings/request.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
-import { createClock } from '../../../../runtime/clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 
 it('old requests are read a few at a time, because each may hold a megabyte, and all are deleted', async () => {

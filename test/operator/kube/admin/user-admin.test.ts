@@ -1,10 +1,10 @@
 // What the admin of one namespace sees of budgets and usage, at a replica with sidecars in two namespaces.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ReplicaAdmin } from '../../../../admin/admin.ts';
 import type { BudgetAction } from '../../../../core/budgets/budget-action.ts';
+import type { ReplicaAdmin } from '../../../../lib/admin/admin.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { userAdmin } from '../../../../operator/kube/admin/user-admin.ts';
-import { createClock } from '../../../../runtime/clock.ts';
 import { actionOf } from '../../../core/stops/actions.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { until } from '../../../sidecar/until.ts';

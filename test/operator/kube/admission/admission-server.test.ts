@@ -2,12 +2,12 @@
 
 import { request } from 'node:https';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { createInstruments } from '../../../../lib/runtime/instruments.ts';
+import { createTelemetry, type Telemetry } from '../../../../lib/runtime/telemetry.ts';
 import { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
 import { createAuthority, issue } from '../../../../operator/kube/certificates/certificate-authority.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
-import { createClock } from '../../../../runtime/clock.ts';
-import { createInstruments } from '../../../../runtime/instruments.ts';
-import { createTelemetry, type Telemetry } from '../../../../runtime/telemetry.ts';
 import { SILENT } from '../../../silent-log.ts';
 
 let server: AdmissionServer;

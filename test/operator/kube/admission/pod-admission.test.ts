@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { createInstruments } from '../../../../lib/runtime/instruments.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
+import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
 import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
 import { PodAdmission } from '../../../../operator/kube/admission/pod-admission.ts';
 import { Events } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
-import { createInstruments } from '../../../../runtime/instruments.ts';
-import { Problem } from '../../../../runtime/problem.ts';
-import { createTelemetry } from '../../../../runtime/telemetry.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { injectionSettings, PLACE } from '../../inject/settings.ts';
 import { FakeApi } from '../fake-api.ts';

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { AdmissionRequest } from '../../../../operator/kube/admission/admission-server.ts';
 import { PolicyAdmission } from '../../../../operator/kube/admission/policy-admission.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -6,8 +7,7 @@ import { CHANGED_BY, readChangedBy, toChangedBy } from '../../../../operator/kub
 import { Deletions } from '../../../../operator/kube/policies/deletions.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
-import { Problem } from '../../../../runtime/problem.ts';
-import { createFakeClock, type FakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 
 let clock: FakeClock;

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { admitUninstall } from '../../../../operator/kube/admission/uninstall-admission.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { Problem } from '../../../../runtime/problem.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';
 import { allow, policyAt } from '../sample-policies.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { isGiven, readSettings } from '../../../../lib/runtime/settings.ts';
 import { API_SETTINGS, toApiAddress } from '../../../../operator/kube/api/api-address.ts';
-import { isGiven, readSettings } from '../../../../runtime/settings.ts';
 
 /** Of these flags and variables. */
 function addressOf(texts: Readonly<Record<string, string>>) {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Events } from '../../../../operator/kube/api/events.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';
 

@@ -10,7 +10,7 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import type { KeyPair } from '../../../../operator/kube/certificates/certificate-authority.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-certificates.ts';
-import { createFakeClock, type FakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const HOUR_MS = 3_600_000;

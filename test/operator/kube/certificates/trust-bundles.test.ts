@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { trustWebhooks } from '../../../../operator/kube/certificates/trust-keeper.ts';
-import { Problem } from '../../../../runtime/problem.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';
 

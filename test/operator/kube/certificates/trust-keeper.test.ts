@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import type { Log } from '../../../../lib/runtime/log.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-certificates.ts';
 import { readOwner } from '../../../../operator/kube/certificates/owner-reference.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { TrustKeeper } from '../../../../operator/kube/certificates/trust-keeper.ts';
-import type { Log } from '../../../../runtime/log.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';
 

@@ -1,8 +1,9 @@
-// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/kube/page.system.test.ts.
+// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/operator/kube/api-server/page.system.test.ts.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { createClusterPage } from '../../../../operator/kube/page/cluster-page.ts';
@@ -17,7 +18,6 @@ import { checkRights } from '../../../../operator/kube/rights.ts';
 import type { ReplicaPage } from '../../../../operator/page/replica-page.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';
-import { Problem } from '../../../../runtime/problem.ts';
 
 const HOUR_MS = 3_600_000;
 const PUBLIC = new URL('https://flyball.example.com');

@@ -2,13 +2,13 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import { newestTraffic } from '../../../../operator/kube/pods/bypassing-calls.ts';
 import { toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
-import { createClock } from '../../../../runtime/clock.ts';
 import { createFolder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
-import { Problem } from '../../../../runtime/problem.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';

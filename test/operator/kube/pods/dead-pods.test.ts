@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import { findDead } from '../../../../operator/kube/pods/dead-pods.ts';
-import { Problem } from '../../../../runtime/problem.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const sidecar = (name: string, podUid = '') => ({

@@ -1,13 +1,13 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { createTlsChannel } from '../../../../lib/runtime/grpc-tls.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { PodAccess } from '../../../../operator/kube/pods/pod-access.ts';
 import { PodIdentities } from '../../../../operator/kube/pods/pod-identity.ts';
-import { createClock } from '../../../../runtime/clock.ts';
-import { createTlsChannel } from '../../../../runtime/grpc-tls.ts';
-import { Problem } from '../../../../runtime/problem.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { ControlWorld } from '../../control-world.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';

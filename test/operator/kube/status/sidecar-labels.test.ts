@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { LabelSet } from '../../../../core/policy/value/selector.ts';
+import { digestOfLabels } from '../../../../lib/wire/pod-labels.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import {
   findMisselected,
   lacksLabels,
   SidecarLabels,
 } from '../../../../operator/kube/status/sidecar-labels.ts';
-import { digestOfLabels } from '../../../../wire/pod-labels.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const NAMESPACE = { 'kubernetes.io/metadata.name': 'agents', tier: 'free' };

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import type { KeyView } from '../../../../core/view/limit-view.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import type { PolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
 import { confirmedMsOf, findUnconfirmed, ROUND_MS } from '../../../../operator/kube/status/confirmation.ts';
 import { type ClusterView, toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { StatusConfirmer } from '../../../../operator/kube/status/status-confirmer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
-import { Problem } from '../../../../runtime/problem.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const EMPTY: ClusterView = {

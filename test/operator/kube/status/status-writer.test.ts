@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { EventText } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
@@ -10,8 +11,7 @@ import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalle
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
 import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';
-import { Problem } from '../../../../runtime/problem.ts';
-import { createFakeClock, type FakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { FakeApi } from '../fake-api.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { createInstruments } from '../../../../lib/runtime/instruments.ts';
+import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { observeUnreadyPolicies } from '../../../../operator/kube/status/unready-policies.ts';
-import { createClock } from '../../../../runtime/clock.ts';
-import { createInstruments } from '../../../../runtime/instruments.ts';
-import { createTelemetry } from '../../../../runtime/telemetry.ts';
 
 it('a policy that is not enforced has a series with its reason, unless it is in Shadow or new', async () => {
   const policy = (name: string, ready: string, reason: string) => {

@@ -1,6 +1,6 @@
 import { it, onTestFinished } from 'vitest';
-import { createClock } from '../../../../runtime/clock.ts';
-import { Problem } from '../../../../runtime/problem.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ReplicaLink } from '../../../../sidecar/control/link/replica-link.ts';
 import { until } from '../../until.ts';
 

@@ -1,6 +1,6 @@
 import { credentials, Metadata } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Problem } from '../../../../runtime/problem.ts';
+import type { Problem } from '../../../../lib/runtime/problem.ts';
 import { ReplicaStream } from '../../../../sidecar/control/link/replica-stream.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { policyOf } from '../../governed.ts';

@@ -4,7 +4,7 @@ import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messa
 import { ReservingCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
 import type { ShardClient } from '../../../../sidecar/control/reserve/shard-client.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 
 const rule = createRule({
   shape: { capacity: 1, limit: 1, windowMs: 1_000 },

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Log } from '../../../../runtime/log.ts';
-import { digestOf } from '../../../../wire/digest.ts';
+import type { Log } from '../../../../lib/runtime/log.ts';
+import { digestOf } from '../../../../lib/wire/digest.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { policyOf } from '../../governed.ts';

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CLEAN_ID } from '../../../../core/call/call.ts';
-import { NAME } from '../../../../runtime/name-parsers.ts';
+import { NAME } from '../../../../lib/runtime/name-parsers.ts';
 import {
   parseAbsoluteTarget,
   parseCaller,

@@ -6,7 +6,7 @@ import { createServer, type IncomingHttpHeaders, request } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { onTestFinished, vi } from 'vitest';
-import { PROXY_VARIABLES } from '../../../../common/agent-env/container-variables.ts';
+import { PROXY_VARIABLES } from '../../../../lib/agent-env/container-variables.ts';
 import { type Governed, type GovernedOptions, startGoverned } from '../../governed.ts';
 
 const LOGIN = `Basic ${btoa('corp:p@ss')}`;

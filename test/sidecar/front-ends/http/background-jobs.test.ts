@@ -10,7 +10,7 @@ import {
 } from '../../../../sidecar/front-ends/http/background-jobs.ts';
 import type { CallEnd } from '../../../../sidecar/front-ends/http/forwarded-call.ts';
 import type { UsageReader } from '../../../../sidecar/protocol/protocol.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 
 const USAGE: Usage = { inputTokens: 9, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 5 };
 const OWNER = { upstream: 'openai', agent: 'a' };

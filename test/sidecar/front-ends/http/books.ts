@@ -2,7 +2,7 @@
 
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
 import type { LimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
-import { parsePrometheusText } from '../../../runtime/prometheus-text.ts';
+import { parsePrometheusText } from '../../../lib/runtime/prometheus-text.ts';
 import type { Governed } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { headerOf, type RawAnswer } from './raw-client.ts';

@@ -1,7 +1,7 @@
 // What the sidecar answers itself.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { parsePrometheusText } from '../../../runtime/prometheus-text.ts';
+import { parsePrometheusText } from '../../../lib/runtime/prometheus-text.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readLimits, readMetric, readRecord, readUsed } from './books.ts';
 import { askChat, chatBody } from './chat.ts';

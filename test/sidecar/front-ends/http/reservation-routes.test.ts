@@ -1,4 +1,4 @@
-// The routes of the clients, without a client. test/limited/ runs the clients.
+// The routes of the clients, without a client. test/clients/ runs the clients.
 
 import { expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';

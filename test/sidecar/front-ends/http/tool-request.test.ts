@@ -6,10 +6,10 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../../examples/provider/script/script.ts';
-import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../../mcp/messages.ts';
-import { ODD_IDS, withId } from '../../../mcp/odd-ids.ts';
 import { ABORTS } from '../../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../mcp/sdks/messages.ts';
+import { ODD_IDS, withId } from '../../mcp/sdks/odd-ids.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
 import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen, untilOpen } from './books.ts';
 import {

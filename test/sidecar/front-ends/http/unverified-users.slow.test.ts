@@ -5,7 +5,7 @@ import { Agent, request } from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
-import { parsePrometheusText } from '../../../runtime/prometheus-text.ts';
+import { parsePrometheusText } from '../../../lib/runtime/prometheus-text.ts';
 import { policyOf } from '../../governed.ts';
 import { createIssuer } from '../../identity/token-issuer.ts';
 import { type SidecarProcess, startSidecarProcess } from '../../sidecar-process.ts';

@@ -7,11 +7,11 @@ import OpenAI from 'openai';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
 import { join } from '../../../../cli/run/join.ts';
-import { listen } from '../../../../runtime/listen.ts';
+import { listen } from '../../../../lib/runtime/listen.ts';
 import { FLYBALL, flyball, nodeCommand } from '../../../cli/flyball.ts';
 import { CHAT, chat, startTeam, type Team } from '../../../cli/team/team.ts';
-import { toolCall } from '../../../mcp/messages.ts';
 import { policyOf } from '../../governed.ts';
+import { toolCall } from '../../mcp/sdks/messages.ts';
 import { until } from '../../until.ts';
 import { MockSockets } from '../websocket/mock-sockets.ts';
 

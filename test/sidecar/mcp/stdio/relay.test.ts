@@ -5,8 +5,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../../examples/provider/script/script.ts';
 import { Relay } from '../../../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../../../sidecar/mcp/stdio/sidecar-client.ts';
-import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../../mcp/messages.ts';
-import { ODD_IDS, withId } from '../../../mcp/odd-ids.ts';
 import {
   readGauges,
   readMetric,
@@ -17,6 +15,8 @@ import {
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
+import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../sdks/messages.ts';
+import { ODD_IDS, withId } from '../sdks/odd-ids.ts';
 
 const ONE_SLOT = policyOf(['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}']);
 

@@ -2,12 +2,12 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { createTelemetry } from '../../../../runtime/telemetry.ts';
+import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
+import type { PodTraffic } from '../../../../lib/wire/pod-traffic.ts';
 import { createMetrics } from '../../../../sidecar/call/metrics.ts';
 import { BypassWatch } from '../../../../sidecar/observe/bypass/bypass-watch.ts';
 import { OwnConnections } from '../../../../sidecar/observe/bypass/own-connections.ts';
 import { TrafficRecord } from '../../../../sidecar/observe/bypass/traffic-record.ts';
-import type { PodTraffic } from '../../../../wire/pod-traffic.ts';
 import { createFolder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
 

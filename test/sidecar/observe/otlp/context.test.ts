@@ -1,8 +1,8 @@
 // Which requests are traced, and what their upstreams receive.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ratio } from '../../../../runtime/otlp/otlp-settings.ts';
-import { readSettings } from '../../../../runtime/settings.ts';
+import { ratio } from '../../../../lib/runtime/otlp/otlp-settings.ts';
+import { readSettings } from '../../../../lib/runtime/settings.ts';
 import { chooseSampler } from '../../../../sidecar/observe/otlp/sampler.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../../../sidecar/settings/settings.ts';
 import { createRawClients, requestHead } from '../../front-ends/http/raw-client.ts';

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Governor } from '../../../../sidecar/call/governor.ts';
 import { type LimitsView, toLimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
 it('a key without a bucket of its own is shown what the keys that share one have left', () => {

@@ -1,7 +1,7 @@
 import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
 import { InvokeModelWithBidirectionalStreamCommand } from '@aws-sdk/client-bedrock-runtime';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { KEY_PLACEHOLDER } from '../../../../common/agent-env/key-placeholder.ts';
+import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
 import type { OutgoingRequest } from '../../../../sidecar/transport/http1/dispatcher.ts';
 import { AwsSigner } from '../../../../sidecar/upstream/aws/aws-signer.ts';
 import { hashBody, readSignature, sign, toSigningTime } from '../../../../sidecar/upstream/aws/signature.ts';

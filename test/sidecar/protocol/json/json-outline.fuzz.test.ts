@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { readJson, readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../../sidecar/protocol/json/json.ts';
 import type { ParsedRequest } from '../../../../sidecar/protocol/protocol.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { findToolCall } from '../../../../sidecar/mcp/message.ts';
 import { readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
 import { outlineOf, STEP_BYTES } from '../../../../sidecar/protocol/json/json-outline.ts';

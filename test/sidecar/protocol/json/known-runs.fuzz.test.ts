@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
 import { hasText } from '../../../../sidecar/protocol/json/text-search.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hashString } from '../../../../core/common/hash-string.ts';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns, type RunFinder } from '../../../../sidecar/protocol/json/known-runs.ts';

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { atOnce } from '../../../../runtime/slices.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { interactions } from '../../../../sidecar/protocol/gemini/interactions/endpoint.ts';
 import { veo } from '../../../../sidecar/protocol/gemini/predict/endpoint.ts';
 import { audioMsOf } from '../../../../sidecar/protocol/media/audio-length.ts';

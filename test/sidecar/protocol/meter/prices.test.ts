@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Estimator } from '../../../../core/estimate/estimator.ts';
-import type { LogFields } from '../../../../runtime/log.ts';
+import type { LogFields } from '../../../../lib/runtime/log.ts';
 import { NO_FACTS } from '../../../../sidecar/front-ends/http/caller.ts';
 import { createModelMeter } from '../../../../sidecar/protocol/meter/model-meter.ts';
 import type { Prices, UnpricedModels } from '../../../../sidecar/protocol/meter/prices.ts';

@@ -3,8 +3,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
 import type { Behaviour } from '../../../../examples/provider/behaviour.ts';
+import type { LogFields } from '../../../../lib/runtime/log.ts';
 import { Outcome } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import type { LogFields } from '../../../../runtime/log.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { call, startControlled } from '../../control/controlled.ts';

@@ -1,8 +1,8 @@
 // How long calls wait for a person, and what they ask meanwhile. In virtual time.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ApprovalKeeper } from '../../../../admin/approval-keeper.ts';
 import type { Call } from '../../../../core/call/call.ts';
+import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../../../sidecar/mcp/protocol.ts';
 import { OTHER_SERVICE } from '../../../../sidecar/protocol/providers.ts';
@@ -10,7 +10,7 @@ import { LocalApprovalStore } from '../../../../sidecar/steps/approvals/local-ap
 import { ParkedCalls } from '../../../../sidecar/steps/approvals/parked-calls.ts';
 import { type ModelCaller, ToolDecisions } from '../../../../sidecar/steps/model-tools/tool-decisions.ts';
 import { arriving, fromModel, planOf, requestOf } from '../../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../../runtime/fake-clock.ts';
+import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { REPEATABLE, startAdmitting } from '../../admitting.ts';
 

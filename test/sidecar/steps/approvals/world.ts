@@ -1,8 +1,8 @@
 // A person and a bank around sidecars whose policies ask. What a test starts here ends with the test.
 
 import { onTestFinished } from 'vitest';
-import { ROUTES } from '../../../../admin/admin.ts';
 import type { Approval } from '../../../../core/approvals/approval.ts';
+import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { ControlWorld, type StartOptions } from '../../../operator/control-world.ts';
 import { type Governed, type GovernedOptions, policyOf } from '../../governed.ts';
 import { startRecorder } from '../../tasks/world.ts';

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { Stop } from '../../../../core/policy/stop-rule.ts';
 import { toQuarantineAction } from '../../../../core/runaways/quarantine.ts';
-import { createClock } from '../../../../runtime/clock.ts';
-import { createLifecycle } from '../../../../runtime/lifecycle.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { createLifecycle } from '../../../../lib/runtime/lifecycle.ts';
 import { StopFile } from '../../../../sidecar/steps/stops/stop-file.ts';
 import { StopSources } from '../../../../sidecar/steps/stops/stop-sources.ts';
 import { actionOf } from '../../../core/stops/actions.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { listen } from '../../../../runtime/listen.ts';
+import { listen } from '../../../../lib/runtime/listen.ts';
 import { takeOver } from '../../../../sidecar/transport/http1/socket-reads.ts';
 import { until } from '../../until.ts';
 

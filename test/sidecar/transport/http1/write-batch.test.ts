@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { listen } from '../../../../runtime/listen.ts';
+import { listen } from '../../../../lib/runtime/listen.ts';
 import { ConnectionPool } from '../../../../sidecar/transport/http1/connection-pool.ts';
 import { breakOff, writeInBatch } from '../../../../sidecar/transport/http1/write-batch.ts';
 import { createAuthority } from '../../../certificate.ts';

@@ -1,8 +1,8 @@
 // The watch of a sidecar, which scans on command.
 
 import { join } from 'node:path';
-import { createClock } from '../../../../../runtime/clock.ts';
-import { createTelemetry } from '../../../../../runtime/telemetry.ts';
+import { createClock } from '../../../../../lib/runtime/clock.ts';
+import { createTelemetry } from '../../../../../lib/runtime/telemetry.ts';
 import { createMetrics } from '../../../../../sidecar/call/metrics.ts';
 import { BypassWatch } from '../../../../../sidecar/observe/bypass/bypass-watch.ts';
 import { toPodRoutes } from '../../../../../sidecar/observe/bypass/destinations.ts';

@@ -1,0 +1,271 @@
+// What people do to a running Flyball, as one interface, and the HTTP route of each action.
+//
+// A sidecar and a replica each implement `Admin` over their own stores, and serve it with `adminRoutes`. Commands call
+// it through `adminClient`. A row of `ROUTES` has both ends of a route, so that they cannot drift apart.
+
+import type { Approval, PersonAnswer } from '../../core/approvals/approval.ts';
+import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
+import { parseApprovals } from '../../core/approvals/parse-approval.ts';
+import {
+  type BudgetAction,
+  type BudgetResult,
+  parseBudgetAction,
+  parseBudgetRecord,
+  parseBudgetResult,
+} from '../../core/budgets/budget-action.ts';
+import { parseBucketName } from '../../core/budgets/budget-name.ts';
+import { type BudgetSearch, type FoundBudgets, toSearch } from '../../core/budgets/budget-search.ts';
+import { type HistoryRecord, parseWriteOff } from '../../core/budgets/write-off.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
+import { AMOUNTS } from '../../core/history/hour-sum.ts';
+import { parseHistoryQuery } from '../../core/history/parse-query.ts';
+import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
+import { parseAction, parseActions, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import type { PrivateRoutes } from '../runtime/health-server.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { Problem } from '../runtime/problem.ts';
+import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
+
+/** Checks no rights; whoever serves it does. A method rejects if its store is unavailable. Lists have the oldest first. */
+export interface Admin {
+  /** The stops that have not been lifted; some may have expired. At a sidecar, only those that need its `resume`. */
+  stops(): Promise<readonly StopAction[]>;
+  /** Every stop and resume. */
+  stopHistory(): Promise<readonly StopAction[]>;
+  /** Applies and stores a stop or a resume. */
+  stop(action: StopAction): Promise<StopResult>;
+  /** Lifts a stop at one sidecar, where a line in the stop file is not enough. It stores nothing. */
+  resume(action: StopAction): Promise<StopResult>;
+  /** The approval requests that can still be answered. */
+  approvals(): Promise<readonly Approval[]>;
+  /** Every answered request. */
+  approvalHistory(): Promise<readonly Approval[]>;
+  /** With `isOnlyFirst`, which has no route, an answered request keeps its answer and the outcome is `unchanged`. */
+  answer(answer: PersonAnswer, isOnlyFirst?: boolean): Promise<AnswerOutcome>;
+  /** A sidecar adds the `folder` in which it saves its budgets, '' for none. */
+  findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly folder?: string }>;
+  /** Every change that was applied, and every write-off. */
+  budgetHistory(): Promise<readonly HistoryRecord[]>;
+  changeBudget(action: BudgetAction): Promise<BudgetResult>;
+  /** Unordered rows of the usage history. */
+  usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
+  /** The agents of one namespace, or of all. Only a replica has it, and only an operator knows their pods. */
+  agents(namespace: string | undefined): Promise<readonly AgentRecord[]>;
+}
+
+/**
+ * `unchanged`: a resume found no stop with its target. `full`: there are too many other stops. `unsaved`: etcd had no
+ * room, so only one replica has the stop.
+ */
+export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
+
+/** A replica needs no confirmation code, so there `stop` also lifts stops. */
+export type ReplicaAdmin = Omit<Admin, 'resume'>;
+
+export type AdminAction = keyof Admin;
+export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];
+export type OutputOf<Action extends AdminAction> = Awaited<ReturnType<Admin[Action]>>;
+
+/** How an action travels: its input in the query, since these ports take no body, and its output as JSON. */
+type Route<Input, Output> = {
+  readonly method: 'GET' | 'POST';
+  readonly paths: readonly string[];
+  /** What it is about, for messages: `stops`. */
+  readonly topic: string;
+  /** True if the client must not make the strings of the response printable, because it sends them back. */
+  readonly isRaw?: true;
+  /** The path with its query. */
+  toPath(input: Input): string;
+  /** A request that gives no input is answered with the outcome `invalid`. */
+  parseRequest(query: URLSearchParams, path: string): { readonly input: Input } | undefined;
+  /** By default the output is sent as it is. */
+  toBody?(output: Output): unknown;
+  /** Skips invalid entries of a list. Throws a Problem if the whole body is invalid, which may name `from`. */
+  parseBody(body: unknown, input: Input, from?: URL): Output;
+};
+
+export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, OutputOf<Action>> } = {
+  stops: {
+    ...getWithoutInput('/v1/stops', 'stops'),
+    toBody: (actions) => actions.map(toActionData),
+    parseBody: parseActions,
+  },
+  stopHistory: {
+    ...getWithoutInput('/v1/stops/history', 'stops'),
+    toBody: (actions) => actions.map(toActionData),
+    parseBody: parseActions,
+  },
+  stop: postStop('/v1/stop'),
+  resume: postStop('/v1/resume'),
+  approvals: { ...getWithoutInput('/v1/approvals', 'approvals'), parseBody: parseApprovals },
+  approvalHistory: { ...getWithoutInput('/v1/approvals/history', 'approvals'), parseBody: parseApprovals },
+  answer: {
+    method: 'POST',
+    paths: ['/v1/approvals/approve', '/v1/approvals/deny'],
+    topic: 'approvals',
+    toPath: ({ id, isYes, by, amount }) => {
+      const query = new URLSearchParams({ id, by, ...(amount !== undefined && { amount }) });
+      return `/v1/approvals/${isYes ? 'approve' : 'deny'}?${query}`;
+    },
+    parseRequest: (query, path) => ({
+      input: {
+        isYes: path.endsWith('/approve'),
+        id: query.get('id') ?? '',
+        by: toAnswerer(query.get('by')),
+        amount: query.get('amount') ?? undefined,
+      },
+    }),
+    parseBody: parseAnswerOutcome,
+  },
+  findBudgets: {
+    method: 'GET',
+    paths: ['/v1/budgets'],
+    topic: 'budgets',
+    isRaw: true,
+    toPath: ({ limit, key }) => `/v1/budgets?${new URLSearchParams({ limit, ...key })}`,
+    parseRequest: (query) => ({ input: toSearch(query) }),
+    parseBody: (body) => {
+      const { rules, buckets, folder } = mapOf(body);
+      return {
+        rules: listOf(rules).filter((id) => typeof id === 'string'),
+        buckets: listOf(buckets).flatMap((data) => parseBucketName(data) ?? []),
+        ...(typeof folder === 'string' && { folder }),
+      };
+    },
+  },
+  budgetHistory: {
+    ...getWithoutInput('/v1/budgets/history', 'budgets'),
+    isRaw: true,
+    parseBody: (body) =>
+      listOf(body).flatMap<HistoryRecord>((data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? []),
+  },
+  changeBudget: {
+    ...jsonInQuery('/v1/budget', 'act', parseBudgetAction),
+    method: 'POST',
+    topic: 'budgets',
+    parseBody: (body) =>
+      parseBudgetResult(body) ??
+      fail('the request was not understood: use the same version of flyball on both sides'),
+  },
+  usage: {
+    ...jsonInQuery('/v1/history', 'query', parseHistoryQuery),
+    method: 'GET',
+    topic: 'usage history',
+    parseBody: parseUsageRows,
+  },
+  agents: {
+    ...getWithoutInput('/v1/agents', 'agents'),
+    toPath: (namespace) => `/v1/agents?${new URLSearchParams(namespace === undefined ? {} : { namespace })}`,
+    parseRequest: (query) => ({ input: query.get('namespace') ?? undefined }),
+    parseBody: parseAgentRecords,
+  },
+};
+
+/** The names of all actions. The cast holds because the type of `ROUTES` allows no other key. */
+export const ACTIONS = Object.keys(ROUTES) as readonly AdminAction[];
+
+type Handlers = { readonly [Action in AdminAction]?: (input: InputOf<Action>) => Promise<OutputOf<Action>> };
+
+/** The routes of the actions that `admin` has, except the `omitted` ones. Its methods are called without `this`. */
+export function adminRoutes(admin: Handlers, omitted: readonly AdminAction[] = []): PrivateRoutes {
+  const served = (method: 'GET' | 'POST') =>
+    ACTIONS.filter((action) => ROUTES[action].method === method && !omitted.includes(action)).flatMap(
+      (action) => toHandlers(admin, action),
+    );
+  return { views: Object.fromEntries(served('GET')), actions: Object.fromEntries(served('POST')) };
+}
+
+function toHandlers<Action extends AdminAction>(admin: Handlers, action: Action) {
+  const { paths, parseRequest, toBody } = ROUTES[action];
+  const call = admin[action];
+  if (call === undefined) return [];
+  return paths.map((path) => {
+    const handle = async (query: URLSearchParams): Promise<unknown> => {
+      const request = parseRequest(query, path);
+      if (request === undefined) return { outcome: 'invalid' };
+      const output = await call(request.input);
+      return toBody === undefined ? output : toBody(output);
+    };
+    return [path, handle] as const;
+  });
+}
+
+const MAX_NAME = 128;
+
+/** Sanitizes the name of the person who answers, for the record. */
+export function toAnswerer(name: unknown): string {
+  return (typeof name === 'string' && toPrintable(name, MAX_NAME)) || 'unknown';
+}
+
+/** The request of a route without input. */
+function getWithoutInput(
+  path: string,
+  topic: string,
+): Omit<Route<undefined, unknown>, 'toBody' | 'parseBody'> {
+  return {
+    method: 'GET',
+    paths: [path],
+    topic,
+    toPath: () => path,
+    parseRequest: () => ({ input: undefined }),
+  };
+}
+
+/** The request of a route whose input is JSON in one parameter: `PATH?NAME=JSON`. */
+function jsonInQuery<Input>(
+  path: string,
+  name: string,
+  parse: (data: unknown) => Input | undefined,
+  toData = (input: Input): unknown => input,
+): Pick<Route<Input, unknown>, 'paths' | 'toPath' | 'parseRequest'> {
+  return {
+    paths: [path],
+    toPath: (input) => `${path}?${new URLSearchParams({ [name]: JSON.stringify(toData(input)) })}`,
+    parseRequest: (query) => {
+      const input = parse(parseJsonText(query.get(name) ?? ''));
+      return input === undefined ? undefined : { input };
+    },
+  };
+}
+
+function postStop(path: string): Route<StopAction, StopResult> {
+  return {
+    ...jsonInQuery(path, 'act', parseAction, toActionData),
+    method: 'POST',
+    topic: 'stops',
+    parseBody: (body) => {
+      const { outcome, unsaved } = mapOf(body);
+      return outcome === 'done' || outcome === 'unchanged' || outcome === 'full'
+        ? { outcome, ...(unsaved === true && { unsaved }) }
+        : fail('the replica did not understand this: use the flyball of its version');
+    },
+  };
+}
+
+function parseAnswerOutcome(body: unknown): AnswerOutcome {
+  const { outcome, problem, approval: data } = mapOf(body);
+  if (outcome === 'invalid' || outcome === 'failed') return { outcome, problem: String(problem) };
+  const [approval] = parseApprovals([data]);
+  if (approval === undefined) return { outcome: 'unknown' };
+  return { outcome: outcome === 'used' || outcome === 'unchanged' ? outcome : 'done', approval };
+}
+
+function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?: URL): HistoryRow[] {
+  const isTime = (ms: unknown): boolean => Number.isInteger(ms) && Number(ms) >= fromMs && Number(ms) < toMs;
+  const isRow = (row: unknown): row is HistoryRow =>
+    isMap(row) &&
+    AMOUNTS.every((name) => typeof row[name] === 'number') &&
+    by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
+  if (isMap(body) && body.outcome === 'invalid')
+    throw new Problem('INVALID', `${from?.origin ?? 'it'} keeps no usage by label, claim or tag: upgrade it`);
+  // Earlier versions do not send `guessedMicros`.
+  const rows = Array.isArray(body) ? body.map((row) => ({ guessedMicros: 0, ...row })) : undefined;
+  return rows?.every(isRow)
+    ? rows
+    : fail(`${from?.origin ?? 'it'} did not answer with usage data: is it flyball?`);
+}
+
+function fail(message: string): never {
+  throw new Problem('UNAVAILABLE', message);
+}

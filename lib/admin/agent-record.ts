@@ -1,0 +1,42 @@
+// One agent of a cluster, as `kubectl flyball agents` lists it. This is also the JSON of its route and of `--json`.
+
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
+
+export type AgentRecord = {
+  readonly namespace: string;
+  readonly agent: string;
+  /** The workloads of its pods, each as TYPE/NAME. */
+  readonly owners: readonly string[];
+  /** The names of its pods that have not ended. */
+  readonly pods: readonly string[];
+  /** Those of `pods` that have no sidecar. */
+  readonly podsWithoutSidecar: readonly string[];
+  /** Those of its pods, ended or not, that no policy selects. */
+  readonly podsWithoutPolicy: readonly string[];
+  /** The active policies that select any of its pods, as `policyLabel` writes them. Unknown once all pods are deleted. */
+  readonly policies: readonly string[];
+  /** Its last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS. */
+  readonly lastCall: string | null;
+  /** False if `lastCall` is only the start of the call's hour, because the call's sidecar has ended. */
+  readonly isLastCallExact: boolean;
+};
+
+/** An agent without pods stays on record for this long after its last call. */
+export const RECORD_DAYS = 7;
+
+export function parseAgentRecords(body: unknown): AgentRecord[] {
+  const texts = (data: unknown): string[] => listOf(data).filter((each) => typeof each === 'string');
+  return listOf(body)
+    .map(mapOf)
+    .map((data) => ({
+      namespace: String(data.namespace),
+      agent: String(data.agent),
+      owners: texts(data.owners),
+      pods: texts(data.pods),
+      podsWithoutSidecar: texts(data.podsWithoutSidecar),
+      podsWithoutPolicy: texts(data.podsWithoutPolicy),
+      policies: texts(data.policies),
+      lastCall: typeof data.lastCall === 'string' ? data.lastCall : null,
+      isLastCallExact: data.isLastCallExact === true,
+    }));
+}

@@ -1,0 +1,143 @@
+// Stores and answers approval requests by the rules in `core/approvals`. Used by a standalone sidecar and by each
+// replica.
+
+import { randomBytes } from 'node:crypto';
+import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../../core/approvals/approval.ts';
+import {
+  type AnswerOutcome,
+  type ApprovalList,
+  type ApprovalStep,
+  answer,
+  consult,
+  giveBack,
+  withoutEnded,
+} from '../../core/approvals/approval-list.ts';
+import { describeBudget, toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
+import { namespaceOfRule } from '../../core/policy/plan.ts';
+import type { Clock } from '../runtime/clock.ts';
+import { digestOf } from '../wire/digest.ts';
+import type { AdminListener } from './admin-event.ts';
+
+/** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
+export interface ApprovalService {
+  /** See `consult`. */
+  consult(question: Question, claim: string): Promise<ApprovalVerdict>;
+  /** See `giveBack`. */
+  giveBack(namespace: string, claim: string): Promise<void>;
+}
+
+/** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
+export interface ApprovalStore {
+  /** Runs `step`, possibly several times, and resolves once the resulting list and its answer are stored. */
+  update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
+  /** The cached list, which may be slightly out of date. */
+  recent(name: string): ApprovalList;
+  all(): Promise<ReadonlyMap<string, ApprovalList>>;
+  /** All answers, oldest first. */
+  history(): Promise<readonly Approval[]>;
+}
+
+export type KeeperParts = AdminListener & {
+  readonly store: ApprovalStore;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  /** Adds the amount of an approval to its budget. */
+  readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
+  /** Called for each answer once it is stored. */
+  answered(approval: Approval): void;
+};
+
+/**
+ * A digest that is equal for questions that one answer covers. It includes all that a person is shown, so an approval
+ * applies to nothing else.
+ */
+export function subjectOf({ budget, namespace, agent, user, what, digest, shown }: Question): string {
+  return digestOf([
+    JSON.stringify(budget ? [budget.rule, budget.key] : [namespace, agent, user, what, digest, shown]),
+  ]);
+}
+
+/** Methods reject if their dependencies do. */
+export class ApprovalKeeper implements ApprovalService {
+  readonly #parts: KeeperParts;
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts;
+  }
+
+  async consult(received: Question, claim: string): Promise<ApprovalVerdict> {
+    const { store } = this.#parts;
+    const { budget } = received;
+    // Describe the budget from its own name. The sidecar's description is unverified.
+    const question = budget === undefined ? received : { ...received, ...describeBudget(budget) };
+    // All namespaces may wait for the same cluster-wide budget.
+    const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
+    const consultation = {
+      question,
+      claim,
+      subject: subjectOf(question),
+      id: randomBytes(5).toString('hex'),
+    };
+    const step = (list: ApprovalList): ApprovalStep<ApprovalVerdict> =>
+      consult(list, consultation, this.#wallMs);
+    const recent = store.recent(name);
+    const { list, result } = step(recent);
+    if (list === recent && result.kind === 'open') return result;
+    const { verdict, opened } = await store.update(name, (stored) => {
+      const next = step(stored);
+      const opened = next.list.find(({ id }) => id === consultation.id);
+      return { ...next, result: { verdict: next.result, opened } };
+    });
+    if (opened !== undefined) this.#parts.onAdminEvent?.({ kind: 'approval', approval: opened });
+    return verdict;
+  }
+
+  giveBack(namespace: string, claim: string): Promise<void> {
+    return this.#parts.store.update(namespace, (list) => ({
+      list: giveBack(list, claim),
+      result: undefined,
+    }));
+  }
+
+  /** Records a person's answer. With `isOnlyFirst`, an earlier answer is not replaced. */
+  async answer(given: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
+    const { store, budgets, answered } = this.#parts;
+    const [name] = [...(await store.all())].find(([, list]) => list.some(({ id }) => id === given.id)) ?? [];
+    if (name === undefined) return { outcome: 'unknown' };
+    const result = await store.update(name, (list): ApprovalStep<AnswerOutcome> => {
+      const approval = list.find(({ id, state }) => id === given.id && state !== 'open');
+      return isOnlyFirst && approval
+        ? { list, result: { outcome: 'unchanged', approval } }
+        : answer(list, given, this.#wallMs);
+    });
+    if (result.outcome !== 'done') return result;
+    answered(result.approval);
+    this.#parts.onAdminEvent?.({ kind: 'approval', approval: result.approval });
+    // Add the amount only after the answer is stored, so that a denial cannot overtake it. If adding fails, the calls
+    // open a new request.
+    const extra = toExtraAmount(result.approval);
+    const added = extra && (await budgets.act(extra));
+    if (added === undefined || isDone(added)) return result;
+    const problem =
+      added.outcome === 'pending'
+        ? 'the amount is added only once the budget has an owner and can be saved: do not give it again'
+        : `the budget has not taken the amount (${added.outcome}): where calls still wait, they open a new request`;
+    return { outcome: 'failed', problem };
+  }
+
+  /** The requests that can still be answered, the oldest first. */
+  async list(): Promise<Approval[]> {
+    return [...(await this.#parts.store.all()).values()]
+      .flatMap((list) => withoutEnded(list, this.#wallMs))
+      .filter(({ state }) => state !== 'used')
+      .sort((a, b) => a.askedMs - b.askedMs);
+  }
+
+  history(): Promise<readonly Approval[]> {
+    return this.#parts.store.history();
+  }
+
+  get #wallMs(): number {
+    return Math.floor(this.#parts.clock.wallMs());
+  }
+}

@@ -1,0 +1,95 @@
+// HTTP client for the views and actions of a running sidecar or control replica. Another program may be listening on
+// the port, so the strings of a response are made printable.
+
+import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { isMap } from '../../core/common/plain-value.ts';
+import { toPrintable } from '../runtime/printable.ts';
+
+const TIMEOUT_MS = 5_000;
+
+/** The host names of loopback, as a URL has them. */
+export const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
+
+/** Maximum length of a string in a response. */
+const MAX_TEXT = 1_024;
+
+/** The result of a request. */
+export type ViewResponse =
+  | { readonly kind: 'answered'; readonly body: unknown }
+  /** The server responded with a status other than 200. */
+  | { readonly kind: 'rejected'; readonly status: number }
+  /** There was no readable response. `isLate`: the request timed out. */
+  | { readonly kind: 'unavailable'; readonly isLate?: true };
+
+type SendOptions = {
+  readonly method?: 'POST';
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly timeoutMs?: number;
+};
+
+/**
+ * Sends a GET. `path` is appended to the path of `base`, which may name an agent. All strings of the response are made
+ * printable. Never rejects.
+ */
+export function getView(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<ViewResponse> {
+  return fetchJson(base, path, printable, { timeoutMs });
+}
+
+/** Like `getView`, but sends a POST. */
+export function postAction(
+  base: URL,
+  path: string,
+  headers: SendOptions['headers'] = {},
+): Promise<ViewResponse> {
+  return fetchJson(base, path, printable, { method: 'POST', headers });
+}
+
+/** Like `getView`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
+export function getRawView(base: URL, path: string): Promise<ViewResponse> {
+  return fetchJson(base, path, (_, value) => value);
+}
+
+/** Like `getRawView`, but sends a POST. */
+export function postRawAction(base: URL, path: string): Promise<ViewResponse> {
+  return fetchJson(base, path, (_, value) => value, { method: 'POST' });
+}
+
+async function fetchJson(
+  base: URL,
+  path: string,
+  revive: (name: string, value: unknown) => unknown,
+  { timeoutMs = TIMEOUT_MS, ...sent }: SendOptions = {},
+): Promise<ViewResponse> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  try {
+    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), { ...sent, signal });
+    const { statusCode: status = 0 } = response;
+    if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
+    response.destroy();
+    return { kind: 'rejected', status };
+  } catch {
+    return { kind: 'unavailable', ...(signal.aborted && { isLate: true }) };
+  }
+}
+
+function send(url: URL, sent: RequestOptions): Promise<IncomingMessage> {
+  const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
+  // The global agent may use the proxy of the environment, and a proxy cannot reach this machine's loopback.
+  const agent = THIS_MACHINE.test(url.hostname) ? false : undefined;
+  return new Promise((resolve, reject) => {
+    request(url, { ...sent, agent }, resolve)
+      .on('error', reject)
+      .end();
+  });
+}
+
+/** A reviver for JSON.parse that makes keys and strings printable. */
+export function printable(_: string, value: unknown): unknown {
+  if (typeof value === 'string') return toPrintable(value, MAX_TEXT);
+  if (!isMap(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, field]) => [toPrintable(name, MAX_TEXT), field]),
+  );
+}

@@ -1,0 +1,249 @@
+// The base URL variables that point an agent to its sidecar, and the provider addresses behind them.
+
+import type { UpstreamUrl } from '../runtime/name-parsers.ts';
+
+/** A provider whose base URL the sidecar overrides. */
+export type ProviderAddress = {
+  /** The name in paths, policies and records. */
+  readonly name: string;
+  /** The base URL that calls are forwarded to, unless the environment sets another one. Absent if it has none. */
+  readonly url?: URL;
+  /**
+   * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if it is certain
+   * where the calls went before. An agent uses it if it sets a base URL variable, one of these variables, or all
+   * variables of one of these lists.
+   */
+  readonly usedIfSet?: readonly (string | readonly string[])[];
+  /** How SDKs build the base URL from other variables, such as a region. Wins over `url`. Only with `usedIfSet`. */
+  readonly derivedUrl?: {
+    /** Must hold no secrets, because injection copies them to the sidecar. */
+    readonly variables: readonly string[];
+    /** Undefined if the variables do not determine a URL. */
+    toUrl(env: Variables): URL | undefined;
+  };
+  /**
+   * Its clients may sign their calls, and the sidecar may be unable to sign in their place. So it is overridden only if
+   * the user names it, or if `findAwsDoubt` finds nothing. Only with `usedIfSet`.
+   */
+  readonly isSigned?: boolean;
+  /** Variables that SDKs read a base URL from, in order of precedence. */
+  readonly baseUrlVariables: readonly string[];
+  /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
+  readonly looseUrls?: LooseUrls;
+  /** The variable that SDKs read the key from. Absent if it takes only short-lived tokens. */
+  readonly keyVariable?: string;
+  /** Matches the image of its server, whose container is left alone. */
+  readonly serverImage?: RegExp;
+  /** The prefix of its paths, such as `/v1`. */
+  readonly version: string;
+  /** Whether base URLs end in the version. Otherwise SDKs append it. */
+  readonly isVersionInBaseUrl: boolean;
+  /**
+   * If true, an upstream at this host counts as the provider under any name. Otherwise it must have the provider's
+   * name.
+   */
+  readonly isKnownByHost?: boolean;
+};
+
+/** The base URLs of a provider, if they may or may not end in its version. */
+export type LooseUrls = {
+  /** The paths that start at the root of the API. Any other path is appended to the base URL. */
+  readonly rootPaths: RegExp;
+  /** By variable, what follows the address if the user has not set that variable. */
+  readonly endings?: Readonly<Record<string, string>>;
+  /** Completes a value that is not a URL. Undefined if it is the address at which a server listens. */
+  complete?(value: string): string | undefined;
+};
+
+/**
+ * An ending that is not forwarded. Google's Python SDK drops the project and the whole path of a call, unless its base
+ * URL ends like a host of Google.
+ */
+export const GOOGLE_ENDING = '/.googleapis.com';
+
+/** Environment variables. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** The upstreams that the user named, with `--upstream` or its annotation. */
+export type NamedUpstreams = ReadonlyMap<string, UpstreamUrl>;
+
+/** Hosts that must not go through the proxy in the environment. */
+const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
+
+/**
+ * By provider, the name of the address that an agent's calls go to. Providers that are not listed are not overridden.
+ */
+export type ChosenAddresses = Readonly<Record<string, string>>;
+
+/** The providers that are overridden for every agent. */
+export function standardProviders<Provider extends ProviderAddress>(
+  providers: readonly Provider[],
+): Provider[] {
+  return providers.filter(({ usedIfSet }) => usedIfSet === undefined);
+}
+
+/**
+ * Leaves out each optional provider whose name the user gave to another service. Such a name keeps its meaning:
+ * `groq=URL` is a plain HTTP service, and only `groq=groq+URL` is the provider.
+ */
+export function providersBeside<Provider extends ProviderAddress>(
+  providers: readonly Provider[],
+  named: NamedUpstreams = new Map(),
+): Provider[] {
+  const isTaken = (provider: Provider): boolean =>
+    [...named].some(([name, { api }]) => providerOf([provider], name) !== undefined && api !== provider.name);
+  return providers.filter((provider) => provider.usedIfSet === undefined || !isTaken(provider));
+}
+
+/** Where the SDKs of a provider go if no base URL is set; undefined if that is unknown. */
+export function usualUrl({ url, derivedUrl }: ProviderAddress, env: Variables): URL | undefined {
+  return derivedUrl?.toUrl(env) ?? url;
+}
+
+/** The usual address of each provider. */
+export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAddresses {
+  return Object.fromEntries(providers.map(({ name }) => [name, name]));
+}
+
+/** Precedes the id of a run in a base URL. */
+export const RUN_PREFIX = '/run/';
+
+/** Matches the id of a run. Every pod name is a valid id. */
+export const RUN_ID = /^[A-Za-z0-9][\w.:-]{0,255}$/;
+
+/** The FLYBALL_URL of an agent whose sidecar is at `origin`. `run` is the session of calls that name none. */
+export function agentUrl(origin: string, agent: string, run?: string): string {
+  // The agent comes last, because programs replace it with another name.
+  return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
+}
+
+/** Whether these variables show that an agent uses an optional provider. */
+export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: Variables): boolean {
+  return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
+}
+
+/** Why an agent might fail, or reach another host, if its calls to a signed provider went through the sidecar. */
+export type AwsDoubt = 'endpoint' | 'credentials' | 'certificates';
+
+/** Undefined if the variables name the endpoint, and hold an API key or keys with which the sidecar can sign too. */
+export function findAwsDoubt(
+  { baseUrlVariables, keyVariable = '' }: ProviderAddress,
+  env: Variables,
+): AwsDoubt | undefined {
+  // A region in the agent's code or profile would win over AWS_REGION.
+  if (!baseUrlVariables.some((name) => env[name])) return 'endpoint';
+  // Some SDKs prefer the profile to the keys.
+  const hasKeys = env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY && !env.AWS_PROFILE;
+  if (!hasKeys && !env[keyVariable]) return 'credentials';
+  const mayUseTls = baseUrlVariables.some((name) => env[name] && !env[name].startsWith('http://'));
+  return env.AWS_CA_BUNDLE && mayUseTls ? 'certificates' : undefined;
+}
+
+/** Whether an optional provider is overridden for an agent with these variables, although nobody has named it. */
+export function isOverriddenUnnamed(provider: ProviderAddress, env: Variables): boolean {
+  return provider.isSigned ? findAwsDoubt(provider, env) === undefined : isUsed(provider, env);
+}
+
+/** A base URL without trailing slashes and, if SDKs disagree about it, without the version. */
+export function rootOf({ looseUrls, version }: ProviderAddress, value: string): string {
+  const url = (looseUrls?.complete?.(value) ?? value).replace(/\/+$/, '');
+  return looseUrls !== undefined && url.endsWith(version) ? url.slice(0, -version.length) : url;
+}
+
+/** What an agent had before its base URLs were overridden. */
+export type OwnSettings = { readonly env: Variables; readonly named?: NamedUpstreams | undefined };
+
+/** The variables that point SDKs to the sidecar. `base` is an `agentUrl`. */
+export function baseUrls(
+  providers: readonly ProviderAddress[],
+  base: string,
+  addresses = usualAddresses(standardProviders(providers)),
+  own: OwnSettings = { env: {} },
+): Readonly<Record<string, string>> {
+  const urls = providers.flatMap((provider) => {
+    const address = addresses[provider.name];
+    if (address === undefined) return [];
+    return endingsOf(provider, own).map(
+      ([variable, ending]) => [variable, `${base}/${address}${ending}`] as const,
+    );
+  });
+  const all = Object.fromEntries(urls);
+  if (addresses.vertex !== undefined && all[GEMINI_URL] !== undefined && selectsVertex(own.env))
+    all[GEMINI_URL] += GOOGLE_ENDING;
+  return { ...all, FLYBALL_URL: base };
+}
+
+const GEMINI_URL = 'GOOGLE_GEMINI_BASE_URL';
+
+/** Google's Python SDK then calls Vertex AI at the base URL of Gemini, which the user has not set. */
+function selectsVertex(env: Variables): boolean {
+  return Boolean(env.GOOGLE_GENAI_USE_VERTEXAI || env.GOOGLE_GENAI_USE_ENTERPRISE) && !env[GEMINI_URL];
+}
+
+/** If true, only the variables that an agent sets are overridden: SDKs that read another one called another host. */
+export function hasSeparateVariables({ looseUrls, isSigned }: ProviderAddress): boolean {
+  return looseUrls !== undefined || isSigned === true;
+}
+
+/** The variables to set, each with what follows the provider's address. */
+function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (readonly [string, string])[] {
+  const { name, baseUrlVariables, looseUrls, version, isVersionInBaseUrl } = provider;
+  const areAll = named?.has(name) || !hasSeparateVariables(provider);
+  const set = areAll ? [] : baseUrlVariables.filter((variable) => env[variable]);
+  return (set.length > 0 ? set : baseUrlVariables).map((variable) => {
+    if (looseUrls === undefined) return [variable, isVersionInBaseUrl ? version : ''];
+    const usual = looseUrls.endings?.[variable] ?? '';
+    const value = env[variable]?.replace(/\/+$/, '');
+    if (!value || (usual === GOOGLE_ENDING && value.endsWith(usual.slice(1)))) return [variable, usual];
+    // Some SDKs choose their API by the ending.
+    return [variable, value.endsWith(version) ? version : ''];
+  });
+}
+
+/** Adds the loopback hosts to a NO_PROXY list. curl and Python read `*` only if it stands alone. */
+export function withLoopback(list: string | undefined): string {
+  if (list?.trim() === '*') return '*';
+  const hosts = (list ?? '').split(',').filter((host) => host.trim() !== '');
+  return [...hosts, ...LOOPBACK.filter((host) => !hosts.includes(host))].join(',');
+}
+
+/** The name of an additional address of a provider, taken from a container of the pod. */
+export function addressOf(provider: string, container: number): string {
+  return `${provider}.${container}`;
+}
+
+/** The provider that an address name belongs to; undefined if there is none. */
+export function providerOf<Provider extends ProviderAddress>(
+  providers: readonly Provider[],
+  name: string,
+): Provider | undefined {
+  const provider = name.replace(/\.[1-9]\d*$/, '');
+  return providers.find((each) => each.name === provider);
+}
+
+/** Returns a problem if the calls to a named upstream could not be read as the user expects. */
+export function upstreamProblem(
+  providers: readonly ProviderAddress[],
+  name: string,
+  url: UpstreamUrl,
+): string | undefined {
+  if (url.api === undefined) return disguiseProblem(standardProviders(providers), name, url);
+  const names = providers.map((each) => each.name);
+  return names.includes(url.api)
+    ? undefined
+    : `the upstream ${name} has the unknown API "${url.api}": write one of ${names.join(', ')}`;
+}
+
+/** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */
+function disguiseProblem(
+  providers: readonly ProviderAddress[],
+  name: string,
+  { hostname }: URL,
+): string | undefined {
+  const provider = providers.find(
+    ({ url, isKnownByHost }) => url?.hostname === hostname && !isKnownByHost,
+  )?.name;
+  return provider === undefined || providerOf(providers, name)?.name === provider
+    ? undefined
+    : `the upstream ${name} is ${hostname}: name it ${provider}, so that its tokens are counted`;
+}

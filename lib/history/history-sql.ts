@@ -1,0 +1,143 @@
+// The tables of the usage history, in format 3 of docs/reference/compatibility.md, and the statements on them.
+
+import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import {
+  AMOUNTS,
+  CUSTOM_COLUMNS,
+  DIMENSIONS,
+  type Dimension,
+  type HourSum,
+  OTHERS,
+} from '../../core/history/hour-sum.ts';
+import type { HistoryQuery, Span } from '../../core/history/usage-history.ts';
+import type { EarlierFormat, SqlFile, SqlStep } from './sql-thread.ts';
+
+const KEY = ['hourMs', ...DIMENSIONS] as const;
+const COLUMNS = [...KEY, ...AMOUNTS] as const;
+
+const SUM_TABLE = `
+  CREATE TABLE hour_sum (
+    hourMs INTEGER NOT NULL,
+    ${DIMENSIONS.map((name) => `${name} TEXT NOT NULL`)},
+    ${AMOUNTS.map((name) => `${name} REAL NOT NULL`)},
+    PRIMARY KEY (${KEY})
+  ) STRICT, WITHOUT ROWID;`;
+
+/** Reads a format that lacks these columns. The primary key differs, so the migration copies the table. */
+function lacking(missing: readonly string[]): EarlierFormat {
+  const empty = (name: string): string => `${name === 'guessedMicros' ? '0.0' : "''"} AS ${name}`;
+  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? empty(name) : name))}`;
+  return {
+    migration: `ALTER TABLE hour_sum RENAME TO earlier; ${SUM_TABLE}
+      INSERT INTO hour_sum ${select} FROM earlier; DROP TABLE earlier;`,
+    views: `CREATE TEMP VIEW hour_sum AS ${select} FROM main.hour_sum;`,
+  };
+}
+
+/** `hour.grain`: how many of `GRAINS` were applied to it. */
+export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
+  // "Flyh"
+  applicationId: 0x46_6c_79_68,
+  version: 3,
+  schema: `${SUM_TABLE}
+    CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
+  earlier: { 1: lacking([...CUSTOM_COLUMNS, 'guessedMicros']), 2: lacking(CUSTOM_COLUMNS) },
+};
+
+/**
+ * The detail that a day loses, step by step, as it ages or space runs short. Its hours are merged at its noon, which
+ * has the same date in nearly every time zone.
+ */
+export const GRAINS: readonly {
+  readonly afterDays: number;
+  readonly joins: readonly (Dimension | 'hourMs')[];
+}[] = [
+  { afterDays: 62, joins: ['session'] },
+  { afterDays: 100, joins: ['hourMs'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool', 'tags'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['agent'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['claims'] },
+];
+
+const ADD_UP = `ON CONFLICT DO UPDATE SET ${AMOUNTS.map((name) => `${name} = ${name} + excluded.${name}`)}`;
+const SUMS = AMOUNTS.map((name) => `total(${name}) AS ${name}`);
+const IN_SPAN = 'hourMs >= ? AND hourMs < ?';
+const TOUCH =
+  'INSERT INTO hour VALUES (?, 1, 0) ON CONFLICT DO UPDATE SET revision = revision + 1, grain = 0';
+
+export function toAdding(sums: readonly HourSum[]): SqlStep[] {
+  return [
+    {
+      sql: `INSERT INTO hour_sum VALUES (${COLUMNS.map(() => '?')}) ${ADD_UP}`,
+      values: sums.map((sum) => COLUMNS.map((name) => sum[name])),
+    },
+    { sql: TOUCH, values: [...new Set(sums.map(({ hourMs }) => hourMs))].map((hourMs) => [hourMs]) },
+  ];
+}
+
+/** The last step gives the rows. The transaction must be rolled back. */
+export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep[] {
+  const groups = KEY.filter((name) => by.includes(name));
+  const named = DIMENSIONS.filter((name) => where[name] !== undefined);
+  const conditions = [IN_SPAN, ...named.map((name) => `${name} IN (SELECT value FROM json_each(?))`)];
+  const rows = `FROM hour_sum WHERE ${conditions.join(' AND ')}`;
+  const values = [[fromMs, toMs, ...named.map((name) => JSON.stringify(where[name]))]];
+  if (groups.length === 0) return [{ sql: `SELECT ${SUMS} ${rows} HAVING count(*) > 0`, values }];
+  return [
+    ...toGrouping('temp.grouped', groups, { sql: `SELECT ${[...groups, ...AMOUNTS]} ${rows}`, values }),
+    { sql: 'SELECT * FROM temp.grouped' },
+  ];
+}
+
+/** Adds the selected rows up in a new table. GROUP BY would first sort a copy of all of them in memory. */
+function toGrouping(table: string, key: readonly string[], select: SqlStep): SqlStep[] {
+  return [
+    {
+      sql: `CREATE TABLE ${table} (${[...key, ...AMOUNTS.map((name) => `${name} REAL`)]}, PRIMARY KEY (${key})) WITHOUT ROWID`,
+    },
+    { ...select, sql: `INSERT OR FAIL INTO ${table} ${select.sql} ${ADD_UP}` },
+  ];
+}
+
+/** One row for each span. */
+export function toRevisions(spans: readonly Span[]): SqlStep {
+  return {
+    sql: `SELECT total(revision) AS revision FROM hour WHERE ${IN_SPAN}`,
+    values: spans.map(({ fromMs, toMs }) => [fromMs, toMs]),
+  };
+}
+
+/** A row for each day of UTC, the oldest first. */
+export const DAYS: SqlStep = {
+  sql: `SELECT hourMs - hourMs % ${DAY_MS} AS dayMs, min(grain) AS grain FROM hour GROUP BY 1 ORDER BY 1`,
+};
+
+export const ROW_COUNT: SqlStep = { sql: 'SELECT count(*) AS count FROM hour_sum' };
+
+export function toForgetting(beforeMs: number): SqlStep[] {
+  return ['hour_sum', 'hour'].map((table) => ({
+    sql: `DELETE FROM ${table} WHERE hourMs < ?`,
+    values: [[beforeMs]],
+  }));
+}
+
+/** Applies the first so many of `GRAINS` to a day of UTC. Its totals stay. */
+export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
+  const joined = GRAINS.slice(0, grain).flatMap(({ joins }) => joins);
+  const noonMs = dayMs + DAY_MS / 2;
+  const key = KEY.map((name) => {
+    if (!joined.includes(name)) return name;
+    return name === 'hourMs' ? String(noonMs) : `iif(${name} = '', '', '${OTHERS}')`;
+  });
+  const values = [[dayMs, dayMs + DAY_MS]];
+  const select = { sql: `SELECT ${[...key, ...AMOUNTS]} FROM hour_sum WHERE ${IN_SPAN}`, values };
+  return [
+    // In the file: a temporary table is in memory, and may be nearly as large as the day.
+    ...toGrouping('coarse', KEY, select),
+    { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
+    { sql: 'INSERT OR FAIL INTO hour_sum SELECT * FROM coarse' },
+    { sql: 'DROP TABLE coarse' },
+    ...(joined.includes('hourMs') ? [{ sql: TOUCH, values: [[noonMs]] }] : []),
+    { sql: `UPDATE hour SET revision = revision + 1, grain = ${grain} WHERE ${IN_SPAN}`, values },
+  ];
+}

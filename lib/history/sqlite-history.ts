@@ -1,0 +1,158 @@
+// The usage history in SQLite. Several processes may add to one file.
+
+import { writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../../core/history/usage-history.ts';
+import { makeFolder } from '../runtime/make-folder.ts';
+import { Problem } from '../runtime/problem.ts';
+import {
+  DAYS,
+  FORMAT,
+  GRAINS,
+  ROW_COUNT,
+  toAdding,
+  toCoarsening,
+  toForgetting,
+  toQuerying,
+  toRevisions,
+} from './history-sql.ts';
+import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thread.ts';
+
+/** The name of the file in a state folder. */
+export const HISTORY_FILE = 'usage.db';
+
+/** Long enough to read all of last year until this year ends. */
+const KEPT_DAYS = 800;
+
+/** A gap of this many days since the previous day may come from a wrong clock. */
+const JUMP_DAYS = 100;
+
+const MAX_ROWS = 500_000;
+
+export type OpenHistory = UsageHistory & {
+  /** Closes the file. Sums that are not added by then are lost. */
+  close(): Promise<void>;
+};
+
+/**
+ * Opens the history in this file, or in memory without one. The first use creates the file, readable only by its owner.
+ * Old days lose detail (`GRAINS`), and so do other days if there are more than `maxRows` rows.
+ */
+export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
+  return new SqliteHistory(file, maxRows);
+}
+
+type Day = { readonly dayMs: number; grain: number };
+
+class SqliteHistory implements OpenHistory {
+  readonly #file: string | undefined;
+  readonly #maxRows: number;
+  readonly #thread: SqlThread;
+  /** The newest hour at the last pruning, and the rows added since then. */
+  #pruned = { hourMs: 0, added: 0 };
+
+  constructor(file: string | undefined, maxRows: number) {
+    this.#file = file;
+    this.#maxRows = maxRows;
+    this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:', waitMs: 5_000 });
+  }
+
+  async add(sums: readonly HourSum[]): Promise<void> {
+    if (sums.length === 0) return;
+    await this.#run(true, toAdding(sums));
+    const hourMs = sums.reduce((newest, sum) => Math.max(newest, sum.hourMs), this.#pruned.hourMs);
+    this.#pruned.added += sums.length;
+    if (hourMs < this.#pruned.hourMs + HOUR_MS && this.#pruned.added < this.#maxRows / 20) return;
+    this.#pruned = { hourMs, added: 0 };
+    // Ignore pruning errors: the sums are stored, and a caller that saw a failure would add them again.
+    await this.#prune(Math.min(hourMs, Date.now())).catch(() => undefined);
+  }
+
+  async query(query: HistoryQuery): Promise<HistoryRow[]> {
+    return (await this.#run(false, toQuerying(query))) as HistoryRow[];
+  }
+
+  async revisions(spans: readonly Span[]): Promise<number[]> {
+    return (await this.#run(false, [toRevisions(spans)])).map(({ revision }) => Number(revision));
+  }
+
+  close(): Promise<void> {
+    return this.#thread.close();
+  }
+
+  async #prune(wallMs: number): Promise<void> {
+    const all = (await this.#run(false, [DAYS])) as Day[];
+    const beforeMs = all.findLast(({ dayMs }) => dayMs + DAY_MS <= wallMs)?.dayMs ?? wallMs;
+    const nowMs = wallMs - beforeMs > JUMP_DAYS * DAY_MS ? beforeMs : wallMs;
+    const days = (await this.#run(true, [...toForgetting(nowMs - KEPT_DAYS * DAY_MS), DAYS])) as Day[];
+    const coarsen = (day: Day, grain: number): Promise<unknown> => {
+      day.grain = grain;
+      return this.#run(true, toCoarsening(day.dayMs, grain));
+    };
+    for (const day of days) {
+      const due = GRAINS.filter(({ afterDays }) => nowMs - day.dayMs > (afterDays + 1) * DAY_MS).length;
+      if (day.grain < due) await coarsen(day, due);
+    }
+    for (const { day, grain } of inOrderOfLoss(days, nowMs)) {
+      if (day.grain >= grain) continue;
+      const [{ count } = {}] = await this.#run(false, [ROW_COUNT]);
+      if (Number(count) <= this.#maxRows) return;
+      await coarsen(day, grain);
+    }
+  }
+
+  async #run(isWrite: boolean, steps: readonly SqlStep[]): Promise<SqlRow[]> {
+    if (this.#file !== undefined) await makeFile(this.#file, isWrite);
+    const result = await this.#thread.run({ isWrite, steps });
+    if (result.kind === 'done') return result.rows;
+    throw toProblem(result, `the usage history${this.#file === undefined ? '' : ` ${this.#file}`}`);
+  }
+}
+
+/**
+ * The order in which days lose detail if space is short. "Today" in any time zone lies within the last two days. So
+ * these days lose only sessions until all other days have lost their agents. Claims go last on every day, so that no
+ * flood of names that callers invent erases them.
+ */
+function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
+  const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
+  const rankOf = ({ day, grain }: (typeof steps)[number]): number =>
+    grain === GRAINS.length ? 2 : Number(grain > 1 && nowMs - day.dayMs < 2 * DAY_MS);
+  return steps.sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/**
+ * Creates the file with mode 0600: it names users, and SQLite would make it readable for all. A reader may lack write
+ * access.
+ */
+async function makeFile(file: string, isNeeded: boolean): Promise<void> {
+  try {
+    await makeFolder(dirname(file));
+    // Never open an existing file: closing it would drop SQLite's locks on it.
+    await writeFile(file, '', { mode: 0o600, flag: 'wx' });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (isNeeded && code !== 'EEXIST')
+      throw new Problem('UNAVAILABLE', `the usage history ${file} cannot be written (${code})`, error);
+  }
+}
+
+/** SQLITE_CORRUPT and SQLITE_NOTADB. */
+const DAMAGED: readonly number[] = [11, 26];
+
+const MOVE_AWAY = 'move it away, and a new one begins; budgets are kept elsewhere';
+
+function toProblem(failure: SqlFailure, name: string): Problem {
+  if (failure.kind === 'foreign')
+    return new Problem('INVALID', `${name} is of another program: ${MOVE_AWAY}`);
+  if (failure.kind === 'version')
+    return new Problem(
+      'INVALID',
+      `${name} has format ${failure.version}, and this flyball reads ${FORMAT.version}: upgrade it`,
+    );
+  return DAMAGED.includes(failure.code)
+    ? new Problem('INVALID', `${name} is damaged: ${MOVE_AWAY}`)
+    : new Problem('UNAVAILABLE', `${name} cannot be used: ${failure.message}`);
+}

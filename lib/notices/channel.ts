@@ -1,0 +1,32 @@
+// The interface that delivers notices to one receiver, and the fields that all formats share.
+
+import type { NoticeChanges } from '../../core/notices/active-notices.ts';
+import { eventOf, type Notice } from '../../core/notices/notice.ts';
+import { digestOf } from '../wire/digest.ts';
+
+export interface Channel {
+  /** Takes the changes, and all notices that are active now. */
+  take(changes: NoticeChanges, active: readonly Notice[]): void;
+  /**
+   * Makes one attempt if one is due. With `isLast`, continues while attempts succeed. One call at a time. Never
+   * rejects.
+   */
+  send(isLast: boolean): Promise<void>;
+}
+
+/** The sender of notices. */
+export type Origin = {
+  readonly source: string;
+  /** The URL of the runbook; undefined if none is configured. */
+  readonly runbook: URL | undefined;
+};
+
+/** The id of a notice. It is the same in every attempt and every process. */
+export function idOf(notice: Notice, { source }: Origin): string {
+  return `notice_${digestOf([source, eventOf(notice)]).slice(0, 32)}`;
+}
+
+/** The link to the notice's section of the runbook. */
+export function runbookOf({ kind }: Notice, { runbook }: Origin): string {
+  return `${runbook?.href.replace(/#.*/, '') ?? 'docs/help/runbook.md'}#${kind.toLowerCase()}`;
+}

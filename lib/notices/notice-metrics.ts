@@ -1,0 +1,85 @@
+// The metrics for notices and for the usage of limits. Both sidecars and replicas export them.
+
+import { largestOf } from '../../core/key/overrides.ts';
+import { isEnforcedBudget } from '../../core/notices/budget-keys.ts';
+import { type RuleUse, readUse } from '../../core/notices/budget-use.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
+import { inSteps } from '../runtime/in-steps.ts';
+import type { Instruments, MetricsTable } from '../runtime/instruments.ts';
+
+export const NOTICE_METRICS = {
+  budgetUse: {
+    name: 'flyball_budget_used_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open' },
+    doc: 'Used fraction of the fullest key of each enforced budget that this process keeps; at least 1 if a key is used up',
+  },
+  limitUse: {
+    name: 'flyball_limit_used_ratio',
+    type: 'gauge',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
+    doc: 'Used fraction of the fullest key and rate of each other limit that this process keeps: rates, concurrency, and budgets in mode Shadow',
+  },
+  notices: {
+    name: 'flyball_notices_total',
+    type: 'counter',
+    unit: '',
+    labels: { receiver: ['slack', 'alertmanager'], outcome: ['delivered', 'failed', 'dropped'] },
+    doc: 'Attempts to send notices; `dropped`: a notice was given up, because its receiver rejected it or too many were waiting',
+  },
+} as const satisfies MetricsTable;
+
+export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
+
+/** Registers the usage gauges. `isKept` is false for limits that another process keeps and reports. */
+export function observeBudgetUse(
+  { budgetUse, limitUse }: Pick<NoticeMetrics, 'budgetUse' | 'limitUse'>,
+  source: LimitsSource,
+  isKept: (rule: LimitRule) => boolean = () => true,
+): void {
+  const budgets = createReading(source, (rule) => isKept(rule) && isEnforcedBudget(rule));
+  budgetUse.observe((set) => {
+    for (const { rule, policy, share } of budgets()) set({ policy, limit: rule.limit }, share);
+  });
+  // Skip limits of 0: they forbid something and would always be full.
+  const others = createReading(
+    source,
+    (rule) => isKept(rule) && !isEnforcedBudget(rule) && largestOf(rule).shape.capacity > 0,
+  );
+  limitUse.observe((set) => {
+    const fullestLast = others().toSorted((a, b) => a.share - b.share);
+    const byLimit = new Map(fullestLast.map((use) => [`${use.policy} ${use.rule.limit}`, use]));
+    for (const { rule, policy, share } of byLimit.values())
+      set({ policy, limit: rule.limit, mode: rule.shadow ? 'Shadow' : 'Enforce' }, share);
+  });
+}
+
+/**
+ * Returns a function that starts a new reading. If that takes several steps, the function returns the previous reading.
+ */
+function createReading(
+  source: LimitsSource,
+  isWanted: (rule: LimitRule) => boolean,
+): () => readonly RuleUse[] {
+  let uses: readonly RuleUse[] = [];
+  let isReading = false;
+  function* renew(): Generator<undefined, void> {
+    isReading = true;
+    try {
+      uses = yield* readUse(source, source.rules.filter(isWanted));
+    } finally {
+      isReading = false;
+    }
+  }
+  return () => {
+    // After a failure, export no series rather than a stale one.
+    if (!isReading)
+      inSteps(renew()).catch(() => {
+        uses = [];
+      });
+    return uses;
+  };
+}

@@ -1,0 +1,170 @@
+// Polls the notices of a process and sends the changes to every receiver. No call waits for it.
+
+import { once } from 'node:events';
+import { ActiveNotices } from '../../core/notices/active-notices.ts';
+import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
+import type { Notice } from '../../core/notices/notice.ts';
+import { RunawayNotices, type RunawayReport } from '../../core/notices/runaway-notices.ts';
+import { toStopNotices } from '../../core/notices/stop-notices.ts';
+import { type BudgetLoss, WriteOffNotices } from '../../core/notices/write-off-notices.ts';
+import type { StopAction } from '../../core/stops/stop-action.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
+import { inSteps } from '../runtime/in-steps.ts';
+import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
+import type { Channel } from './channel.ts';
+import type { NoticeSettings } from './notice-settings.ts';
+import { Receiver, type ReceiverParts } from './receiver.ts';
+import type { SentNotices } from './sent-notices.ts';
+import { SlackChannel } from './slack-channel.ts';
+
+export type SenderParts = Pick<ReceiverParts, 'clock' | 'log' | 'metrics'> &
+  Pick<BudgetContext, 'keeper' | 'toCommand'> & {
+    /** The default for the setting `noticeSource`. */
+    readonly source: string;
+    readonly sent: SentNotices;
+    /** The limits that this process keeps. */
+    readonly limits: LimitsSource;
+    /** Ids of the budgets that other processes keep. */
+    elsewhere(): ReadonlySet<string>;
+    stops(): readonly StopAction[];
+  };
+
+/** `dueMs` is when the budgets are read again. */
+type BudgetReading = {
+  readonly notices: readonly Notice[];
+  readonly elsewhere: ReadonlySet<string>;
+  dueMs: number;
+};
+
+const TICK_MS = 250;
+const POLL_MS = 1_000;
+
+/** The pause after reading budgets, per key. Reading takes CPU time from calls. */
+const REST_MS = 0.3;
+const MAX_REST_MS = 30_000;
+
+/** The time for the last attempts when the process shuts down. */
+export const CLOSE_MS = 2_000;
+
+export class NoticeSender {
+  readonly #parts: SenderParts;
+  readonly #channels: readonly Channel[];
+  readonly #board = new ActiveNotices();
+  readonly #runaways = new RunawayNotices();
+  readonly #writeOffs: WriteOffNotices;
+  readonly #sending = new Map<Channel, Promise<void>>();
+  readonly #closed = new AbortController();
+  #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
+  #nextPollMs = 0;
+  #polling: Promise<void> | undefined;
+
+  constructor(settings: NoticeSettings, parts: SenderParts) {
+    const shared = {
+      ...parts,
+      source: settings.noticeSource ?? parts.source,
+      runbook: settings.noticeRunbook,
+      keys: settings.noticeKeys?.reveal() ?? [],
+      signal: this.#closed.signal,
+    };
+    this.#parts = parts;
+    this.#writeOffs = new WriteOffNotices(parts.toCommand);
+    this.#channels = [
+      ...(settings.noticeSlack?.reveal() ?? []).map(
+        (url) => new SlackChannel(new Receiver('slack', url, shared), shared),
+      ),
+      ...(settings.noticeAlertmanager?.reveal() ?? []).map(
+        (url) => new AlertmanagerChannel(new Receiver('alertmanager', toAlertsUrl(url), shared), shared),
+      ),
+    ];
+  }
+
+  /** Runs on a timer until the lifecycle stops. */
+  start(lifecycle: Lifecycle): void {
+    const timer = setInterval(() => void this.tick(), TICK_MS).unref();
+    const stop = (): Promise<void> => {
+      clearInterval(timer);
+      return this.close();
+    };
+    lifecycle.onStop('notices', stop, 2 * CLOSE_MS);
+  }
+
+  runaway(namespace: string, report: RunawayReport): void {
+    this.#runaways.add(namespace, report, this.#parts.clock.wallMs());
+  }
+
+  writtenOff(loss: BudgetLoss): void {
+    this.#writeOffs.add(loss);
+  }
+
+  /** Reads and sends what is due. Resolves when the running attempts have ended. Never rejects. */
+  async tick(): Promise<void> {
+    if (this.#parts.clock.nowMs() >= this.#nextPollMs) await this.#poll();
+    for (const channel of this.#channels) {
+      if (this.#sending.has(channel)) continue;
+      this.#sending.set(
+        channel,
+        channel.send(false).finally(() => this.#sending.delete(channel)),
+      );
+    }
+    await Promise.all(this.#sending.values());
+  }
+
+  /** Reads once more, and sends for CLOSE_MS at most. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
+    const timeUp = once(this.#closed.signal, 'abort');
+    const polled = this.#pollLast();
+    const sendLast = async (channel: Channel): Promise<void> => {
+      await polled;
+      await this.#sending.get(channel);
+      await channel.send(true);
+    };
+    await Promise.race([Promise.all(this.#channels.map(sendLast)), timeUp]);
+    clearTimeout(timer);
+    this.#closed.abort();
+  }
+
+  async #pollLast(): Promise<void> {
+    await this.#polling;
+    this.#budgets.dueMs = 0;
+    await this.#poll();
+  }
+
+  /** Concurrent callers share one reading. Never rejects. */
+  #poll(): Promise<void> {
+    this.#polling ??= this.#read()
+      .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
+      .finally(() => {
+        this.#polling = undefined;
+      });
+    return this.#polling;
+  }
+
+  async #readBudgets(nowMs: number): Promise<void> {
+    const { limits, clock, elsewhere } = this.#parts;
+    const before = elsewhere();
+    const { notices, keys } = await inSteps(
+      toBudgetNotices(limits, { ...this.#parts, wallMs: clock.wallMs() }),
+    );
+    const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
+    // A budget that moved to or from this process during the reading was not read.
+    this.#budgets = { notices, elsewhere: new Set([...before, ...elsewhere()]), dueMs };
+  }
+
+  async #read(): Promise<void> {
+    const { clock, stops, toCommand } = this.#parts;
+    const nowMs = clock.nowMs();
+    this.#nextPollMs = nowMs + POLL_MS;
+    if (nowMs >= this.#budgets.dueMs) await this.#readBudgets(nowMs);
+    const wallMs = clock.wallMs();
+    const all = [
+      ...toStopNotices(stops(), toCommand, wallMs),
+      ...this.#runaways.at(wallMs),
+      ...this.#writeOffs.at(wallMs),
+      ...this.#budgets.notices,
+    ];
+    const changes = this.#board.take(all, this.#budgets.elsewhere);
+    for (const channel of this.#channels) channel.take(changes, this.#board.active);
+  }
+}

@@ -1,0 +1,67 @@
+// The settings for notices. They are the same for a standalone sidecar and for a replica.
+// They are not policy fields: URLs are secrets, and a policy's author must not choose where a replica connects.
+
+import { type SettingParser, secret, string, url } from '../runtime/setting-parsers.ts';
+import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
+import { webhookKeys } from '../runtime/webhook-keys.ts';
+
+/** Like `urls`, but allows a user and password, because the setting is secret. */
+function receivers(example: string): SettingParser<readonly URL[]> {
+  const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
+  return {
+    form: 'RECEIVER,...',
+    hint,
+    secret: true,
+    parse: (text) => {
+      const parsed = text.split(',').map((each) => URL.parse(each.trim()));
+      const value = parsed.filter((each): each is URL => /^https?:$/.test(each?.protocol ?? ''));
+      return value.length === parsed.length
+        ? { kind: 'valid', value }
+        : { kind: 'invalid', problem: `is no URL; write ${hint}` };
+    },
+  };
+}
+
+/** Secrets have no flags, because every user of a machine can read a command line. */
+export const NOTICE_SETTINGS = {
+  noticeSlack: {
+    env: 'FLYBALL_NOTICE_SLACK',
+    parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX')),
+    doc: 'Slack-compatible webhooks that are notified of budgets, runaways and stops: docs/kubernetes/production.md#notices-in-slack-and-alertmanager. With --control the control plane sends notices.',
+  },
+  noticeAlertmanager: {
+    env: 'FLYBALL_NOTICE_ALERTMANAGER',
+    parser: secret(receivers('http://alertmanager:9093')),
+    doc: 'Alertmanagers that receive the notices as alerts; list every member of a cluster.',
+  },
+  noticeKeys: {
+    env: 'FLYBALL_NOTICE_KEYS',
+    parser: secret(webhookKeys()),
+    doc: 'The keys that notices are signed with; without any they are not signed.',
+  },
+  noticeSource: {
+    env: 'FLYBALL_NOTICE_SOURCE',
+    parser: string('NAME'),
+    doc: 'The sender name in notices; by default the host name, or flyball for a control plane.',
+  },
+  noticeRunbook: {
+    env: 'FLYBALL_NOTICE_RUNBOOK',
+    parser: url('https://wiki.example.com/flyball/notices'),
+    doc: 'The URL of docs/help/runbook.md, or of your own version of it. Notices link to its sections.',
+  },
+} as const satisfies SettingsTable;
+
+export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
+
+/** Is any receiver of notices configured? */
+export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
+  return noticeSlack !== undefined || noticeAlertmanager !== undefined;
+}
+
+/** The environment without the secrets of notices, for a governed command. */
+export function withoutNoticeSecrets(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const secrets = Object.values(NOTICE_SETTINGS).flatMap(({ env, parser }): string[] =>
+    parser.secret ? [env] : [],
+  );
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !secrets.includes(name)));
+}

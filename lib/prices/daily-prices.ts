@@ -1,0 +1,69 @@
+// Fetches the published prices once a day, for a standalone sidecar or for a control plane.
+
+import type { PriceChange } from '../../core/prices/list/draft.ts';
+import type { Clock } from '../runtime/clock.ts';
+import type { Log } from '../runtime/log.ts';
+import { type PriceUpdate, unlessOutdated } from './price-update.ts';
+import { nameOfSource, takePrices } from './take-prices.ts';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** The least time between two attempts. */
+export const RETRY_MS = HOUR_MS;
+
+/** The place where the processes that share one fetch keep its result. */
+export interface PriceKeeper {
+  /** The last update. */
+  read(): Promise<PriceUpdate | undefined>;
+  /** False if another process has just tried to fetch. */
+  claim(source: string): Promise<boolean>;
+  save(update: PriceUpdate): Promise<void>;
+}
+
+export type DailyOptions = {
+  readonly url: URL;
+  readonly keeper: PriceKeeper;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly env: NodeJS.ProcessEnv;
+};
+
+/** Fetches in the background whenever that is due, beginning now. Returns a function that ends it. */
+export function fetchDaily(options: DailyOptions): () => void {
+  const closed = new AbortController();
+  const tick = (): void => void fetchIfDue(options, closed.signal);
+  const timer = setInterval(tick, RETRY_MS).unref();
+  tick();
+  return () => {
+    clearInterval(timer);
+    closed.abort();
+  };
+}
+
+/** Fetches unless the keeper has prices of the last day from this URL. A failure is logged, and changes nothing. */
+export async function fetchIfDue(
+  { url, keeper, clock, log, env }: DailyOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    const saved = unlessOutdated(await keeper.read());
+    const source = nameOfSource(url);
+    // Prices from the future were taken by a wrong clock.
+    if (saved?.source === source && Math.abs(clock.wallMs() - saved.takenMs) < DAY_MS) return;
+    if (!(await keeper.claim(source))) return;
+    const { update, changes } = await takePrices(url, saved, { wallMs: clock.wallMs(), env, signal });
+    await keeper.save(update);
+    logChanges(changes, log);
+  } catch (error) {
+    if (!signal.aborted)
+      log.warn('new prices cannot be taken: those in use stay, and it is tried again in an hour', { error });
+  }
+}
+
+function logChanges(changes: readonly PriceChange[], log: Log): void {
+  for (const { model: name, kind, detail: value } of changes) {
+    if (kind === 'refused') log.warn('a published price is not taken', { name, value });
+    else log.info(kind === 'added' ? 'a model has got a price' : 'a price has changed', { name, value });
+  }
+}

@@ -1,0 +1,83 @@
+// Takes published prices from a URL or a file, and revises the prices in use by them.
+
+import { createReadStream } from 'node:fs';
+import type { PriceChange } from '../../core/prices/list/draft.ts';
+import { BUILT_IN } from '../../core/prices/list/price-list.ts';
+import { type Revision, revisePrices } from '../../core/prices/list/revise.ts';
+import { collect, download } from '../runtime/download.ts';
+import { inSteps } from '../runtime/in-steps.ts';
+import { Problem } from '../runtime/problem.ts';
+import { decodeText } from '../runtime/text-file.ts';
+import { MAX_PRICE_BYTES, type PriceUpdate, toPriceUpdate, unlessOutdated } from './price-update.ts';
+
+const TIMEOUT_MS = 60_000;
+const MAX_REDIRECTS = 5;
+
+export type TakeOptions = {
+  readonly wallMs: number;
+  /** Has the proxy, in `HTTPS_PROXY` and its like. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly signal?: AbortSignal;
+};
+
+export type TakenPrices = { readonly update: PriceUpdate; readonly changes: readonly PriceChange[] };
+
+/** The name of a source in messages and in saved prices. A query may hold a secret. */
+export function nameOfSource(source: URL | string): string {
+  return typeof source === 'string' ? source : source.origin + source.pathname;
+}
+
+/**
+ * Reads a URL, or the file with this name. `saved` is the last update, if any. Rejects with a Problem: UNAVAILABLE if
+ * the source cannot be read, INVALID if its content is refused.
+ */
+export async function takePrices(
+  from: URL | string,
+  saved: PriceUpdate | undefined,
+  options: TakeOptions,
+): Promise<TakenPrices> {
+  const source = nameOfSource(from);
+  const current = unlessOutdated(saved);
+  const known = current?.source === source ? current.etag : '';
+  const { bytes, etag } = await read(from, known, options).catch((error: unknown) => {
+    const cause = error instanceof Error ? error.message : String(error);
+    throw new Problem('UNAVAILABLE', `${source} cannot be read: ${cause}`, error);
+  });
+  const { wallMs } = options;
+  const data = current ?? BUILT_IN;
+  const revision: Revision =
+    bytes === undefined
+      ? { kind: 'revised', providers: data.ids.flatMap((id) => data.provider(id) ?? []), changes: [] }
+      : await inSteps(revisePrices(data, parseJson(bytes, source), wallMs));
+  if (revision.kind === 'refused') throw new Problem('INVALID', `${source} is refused: ${revision.problem}`);
+  const { providers, changes } = revision;
+  const isSame = current !== undefined && changes.every(({ kind }) => kind === 'refused');
+  const changedMs = isSame ? Math.min(current.changedMs, wallMs) : wallMs;
+  return { update: toPriceUpdate(providers, { takenMs: wallMs, changedMs, source, etag }), changes };
+}
+
+function parseJson(bytes: Buffer, source: string): unknown {
+  try {
+    return JSON.parse(decodeText(bytes));
+  } catch {
+    throw new Problem('INVALID', `${source} is refused: it is not JSON, or it was cut off`);
+  }
+}
+
+/** `bytes` is undefined if the server still has the version `etag`. */
+async function read(
+  from: URL | string,
+  etag: string,
+  { env, signal: closed }: TakeOptions,
+): Promise<{ readonly bytes: Buffer | undefined; readonly etag: string }> {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(closed ? [closed] : [])]);
+  if (typeof from === 'string')
+    return { bytes: await collect(createReadStream(from, { signal }), MAX_PRICE_BYTES), etag: '' };
+  const headers = { 'user-agent': 'flyball', ...(etag !== '' && { 'if-none-match': etag }) };
+  const response = await download(from, { headers, signal }, env, MAX_REDIRECTS);
+  if (response.statusCode === 200)
+    return { bytes: await collect(response, MAX_PRICE_BYTES), etag: response.headers.etag ?? '' };
+  response.destroy();
+  if (response.statusCode === 304 && etag !== '') return { bytes: undefined, etag };
+  throw new Error(`its status is ${response.statusCode}`);
+}

@@ -1,0 +1,61 @@
+// A file in the state folder that is written in the background. If updates come faster, only the newest is written.
+
+import { readFile } from 'node:fs/promises';
+import type { Log } from '../runtime/log.ts';
+import { isMissing, replaceFile } from './replace-file.ts';
+
+/** Only one process may use the file's folder. */
+export class SavedFile {
+  readonly path: string;
+  readonly #what: string;
+  readonly #log: Log;
+  /** The newest text that is not written yet. */
+  #due: string | undefined;
+  #writing: Promise<void> | undefined;
+  #isFailing = false;
+
+  /** `what` names the content in log messages, as a plural noun. */
+  constructor(path: string, what: string, log: Log) {
+    this.path = path;
+    this.#what = what;
+    this.#log = log;
+  }
+
+  /**
+   * Passes the saved text to `use`. If reading fails or `use` throws, the file is logged and ignored. Never rejects.
+   */
+  async resume(use: (text: string) => unknown): Promise<void> {
+    try {
+      use(await readFile(this.path, 'utf8'));
+    } catch (error) {
+      if (!isMissing(error))
+        this.#log.warn(`kept ${this.#what} cannot be used and are ignored`, { file: this.path, error });
+    }
+  }
+
+  /** Replaces the text in the background. A failure is logged once, and the old file stays. */
+  keep(text: string): void {
+    this.#due = text;
+    this.#writing ??= this.#write();
+  }
+
+  /** Resolves once nothing is left to write. Never rejects. */
+  async close(): Promise<void> {
+    await this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    for (let due = this.#due; due !== undefined; due = this.#due) {
+      this.#due = undefined;
+      try {
+        await replaceFile(this.path, due);
+        this.#isFailing = false;
+      } catch (error) {
+        if (!this.#isFailing)
+          this.#log.warn(`${this.#what} cannot be kept for the next start`, { file: this.path, error });
+        this.#isFailing = true;
+      }
+    }
+    this.#writing = undefined;
+  }
+}

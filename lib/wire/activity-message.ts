@@ -1,0 +1,117 @@
+// Encodes and validates the current activity of agents, which a sidecar sends to the replicas: `Activity` in
+// control_service.proto.
+
+import * as z from 'zod/mini';
+import { type CustomPart, KEY_PARTS, MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { isCustomPart, parseCustomValues } from '../../core/call/custom-parts.ts';
+import { UNITS } from '../../core/call/unit.ts';
+import { PERIODS } from '../../core/common/calendar.ts';
+import { REASONS } from '../../core/denial/denial.ts';
+import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readJsonList } from './field.ts';
+
+const MOST = { entries: 1_000, bytes: 2 ** 18 };
+
+/** The most decisions of one agent. */
+export const MAX_DECISIONS = 50;
+
+/**
+ * Encodes `Activity.agents`. The total of `decisions` is divided among the agents, and each keeps its newest. If there
+ * are too many agents, those that have been idle longest are left out.
+ */
+export function toActivityText(all: readonly AgentActivity[], decisions: number): string {
+  const lastMs = (each: AgentActivity): number => Math.max(each.lastAllowedMs, each.decisions[0]?.atMs ?? 0);
+  const agents = all.toSorted((a, b) => b.heldCalls - a.heldCalls || lastMs(b) - lastMs(a));
+  const limited = agents.filter((each) => each.decisions.length > 0).length;
+  const share = Math.max(1, Math.floor(decisions / Math.max(1, limited)));
+  for (let count = MOST.entries; ; count = Math.floor(0.7 * Math.min(count, agents.length))) {
+    const text = JSON.stringify(
+      agents.slice(0, count).map(({ agent, lastAllowedMs, openCalls, heldCalls, decisions: own }) => ({
+        agent,
+        lastAllowedMs,
+        openCalls,
+        heldCalls,
+        decisions: own.slice(0, share),
+      })),
+    );
+    if (Buffer.byteLength(text) <= MOST.bytes) return text;
+  }
+}
+
+const printable = (most: number) =>
+  z.pipe(
+    z.string(),
+    z.transform((text) => toPrintable(text, most)),
+  );
+const NAME = printable(MAX_ID_LENGTH);
+const AMOUNT = z.number().check(z.gte(0), z.lte(Number.MAX_SAFE_INTEGER));
+/** Well below the largest time that a Date can hold. */
+const TIME = z.number().check(z.gte(0), z.lte(10 ** 14));
+
+const VIOLATION = z.object({
+  policy: z.pipe(
+    z.object({ namespace: z.optional(NAME), name: NAME, revision: AMOUNT }),
+    z.transform(({ namespace, name, revision }) => ({ namespace, name, revision })),
+  ),
+  limit: NAME,
+  unit: z.enum(UNITS),
+  per: z.array(
+    z.union([
+      z.enum(KEY_PARTS),
+      z.custom<CustomPart>((part) => typeof part === 'string' && isCustomPart(part)),
+    ]),
+  ),
+  quota: AMOUNT,
+  windowSeconds: AMOUNT,
+  remaining: AMOUNT,
+  requested: AMOUNT,
+  period: z.exactOptional(z.enum(PERIODS)),
+  maxPerCall: z.exactOptional(AMOUNT),
+});
+
+const DECISION = z.object({
+  id: NAME,
+  atMs: TIME,
+  outcome: z.enum(['deny', 'hold']),
+  user: NAME,
+  session: NAME,
+  keys: z.optional(z.pipe(z.unknown(), z.transform(parseCustomValues))),
+  subject: NAME,
+  reason: z.optional(z.enum(REASONS)),
+  waitMs: TIME,
+  policy: printable(2 * MAX_ID_LENGTH),
+  limit: NAME,
+  violation: z.optional(VIOLATION),
+  detail: printable(2 * MAX_ID_LENGTH),
+});
+
+const AGENT = z.object({
+  agent: NAME,
+  lastAllowedMs: TIME,
+  openCalls: AMOUNT,
+  heldCalls: AMOUNT,
+  decisions: z.array(z.unknown()),
+});
+
+/**
+ * Parses the agents of a sidecar in `namespace`. Skips decisions that this version cannot read, or that name a policy
+ * of another namespace. Throws a Problem (INVALID, TOO_LARGE).
+ */
+export function readActivity(text: string, namespace: string): AgentActivity[] {
+  let left = MOST.entries + MAX_DECISIONS;
+  return readJsonList('activity.agents', text, MOST).map((entry) => {
+    const { data } = AGENT.safeParse(entry);
+    if (data === undefined) throw new Problem('INVALID', 'activity.agents has an entry that is no agent');
+    const given = data.decisions.slice(0, Math.min(left, MAX_DECISIONS));
+    left -= given.length;
+    const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);
+    return { ...data, namespace, decisions: decisions.filter((each) => isOf(namespace, each)) };
+  });
+}
+
+function isOf(namespace: string, { policy, violation }: LimitedDecision): boolean {
+  const owners = [policy.slice(0, Math.max(0, policy.lastIndexOf('/'))), violation?.policy.namespace ?? ''];
+  return owners.every((owner) => owner === '' || owner === namespace);
+}

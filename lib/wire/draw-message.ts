@@ -1,0 +1,68 @@
+// Converts the messages between a cluster and its hub. Their fields have the names of chunk-messages.ts.
+
+import { parseBucketName } from '../../core/budgets/budget-name.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import {
+  type ChunkAnswer,
+  type Draw,
+  type DrawReply,
+  MOST_CHUNKS,
+} from '../../core/lease/protocol/chunk-messages.ts';
+import type { DrawRequest, DrawResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readId, readList, readWhole } from './field.ts';
+
+/** Several times the longest name that a call can have. */
+const MAX_NAME = 16_384;
+
+/** Every draw fits. One that did not would be sent again for ever. */
+export const MAX_DRAW_BYTES = MOST_CHUNKS * 4 * MAX_NAME;
+
+/** Encodes a report or an answer. */
+export function toChunkMessage<Part extends { readonly name: BucketName }>({ name, ...rest }: Part) {
+  return { ...rest, name: { ...name, key: [...name.key] } };
+}
+
+/** Throws a Problem (INVALID, TOO_LARGE) that names the first wrong field. */
+export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
+  const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
+    ...readChunk(chunk),
+    ...readWholes(chunk, ['level', 'debt', 'wanted', 'lacking']),
+  }));
+  return { shard, session, isComplete, chunks: reports };
+}
+
+/** Throws a Problem (INVALID) that names the first wrong field. */
+export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
+  const answers = chunks.map((chunk) => ({
+    ...readChunk(chunk),
+    ...readWholes(chunk, ['leasedBefore', 'share', 'elsewhere']),
+    ...(chunk.untilMs !== undefined && { untilMs: readWhole('chunks.until_ms', chunk.untilMs) }),
+    ...(chunk.refusal !== '' && { refusal: readRefusal(chunk.refusal) }),
+  }));
+  return { session, chunks: answers };
+}
+
+/** A hub of a later version may have more reasons. */
+function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
+  return text === 'period' || text === 'overflow' ? text : 'unknown';
+}
+
+/** What reports and answers have in common. */
+function readChunk(chunk: (DrawRequest | DrawResponse)['chunks'][number]) {
+  const name = parseBucketName(chunk.name);
+  if (name === undefined || JSON.stringify(name).length > MAX_NAME)
+    throw new Problem('INVALID', 'chunks.name names no bucket, or is too long');
+  if (chunk.returned > chunk.leasedTotal)
+    throw new Problem('INVALID', 'chunks.returned is above chunks.leased_total');
+  const totals = readWholes(chunk, ['periodEndMs', 'leasedTotal', 'returned', 'most']);
+  return { name, holder: readId('chunks.holder', chunk.holder), ...totals };
+}
+
+function readWholes<Field extends string>(
+  chunk: NoInfer<Record<Field, number>>,
+  fields: readonly Field[],
+): Record<Field, number> {
+  const entries = fields.map((field) => [field, readWhole(`chunks.${field}`, chunk[field])]);
+  return Object.fromEntries(entries) as Record<Field, number>; // One entry for each field.
+}

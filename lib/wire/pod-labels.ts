@@ -1,0 +1,38 @@
+// The labels of a pod and of its namespace, which the control plane sends to the pod's sidecar, and the sidecar's reply.
+
+import type { MessageInitShape } from '@bufbuild/protobuf';
+import type { Selectable } from '../../core/policy/plan.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
+import type { LabelsApplied, LabelsAppliedSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { Problem } from '../runtime/problem.ts';
+import { digestOf } from './digest.ts';
+import { readWhole } from './field.ts';
+
+/** The labels of one resource, as they were at a resource version of the API server. */
+export type VersionedLabels = { readonly labels: LabelSet; readonly version: bigint };
+
+/** `Labels` of control_service.proto. Pods and namespaces have separate watches, so each has its own version. */
+export type PodLabels = { readonly pod: VersionedLabels; readonly namespace: VersionedLabels };
+
+/** `LabelsApplied` of control_service.proto. */
+export type AppliedLabels = { readonly digest: string; readonly changedAtMs: number };
+
+/** Identifies labels, in whatever order their keys are. */
+export function digestOfLabels({ labels, namespaceLabels }: Selectable): string {
+  const toLine = (set: LabelSet): string =>
+    Object.entries(set)
+      .map(([key, value]) => `${key}=${value}`)
+      .sort()
+      .join();
+  return digestOf([toLine(labels), toLine(namespaceLabels)]);
+}
+
+export function toAppliedMessage(applied: AppliedLabels): MessageInitShape<typeof LabelsAppliedSchema> {
+  return { digest: applied.digest, changedAtMs: BigInt(applied.changedAtMs) };
+}
+
+/** Throws a Problem (INVALID) that names the wrong field. */
+export function readAppliedLabels({ digest, changedAtMs }: LabelsApplied): AppliedLabels {
+  if (!/^[0-9a-f]{64}$/.test(digest)) throw new Problem('INVALID', 'labels_applied.digest is no SHA-256');
+  return { digest, changedAtMs: readWhole('labels_applied.changed_at_ms', changedAtMs) };
+}

@@ -1,0 +1,58 @@
+// The traffic that a sidecar sees in its pod, as plain data and as a protobuf message.
+
+import type { MessageInitShape } from '@bufbuild/protobuf';
+import type {
+  PodTraffic as PodTrafficMessage,
+  PodTrafficSchema,
+} from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { readWhole } from './field.ts';
+
+/** A sighting is reported until its connections have not been seen for this long. */
+export const PAST_MEMORY_MS = 600_000;
+
+/** A connection to an upstream that bypasses the sidecar. */
+export type Sighting = {
+  readonly upstream: string;
+  /** Includes the port. */
+  readonly address: string;
+};
+
+/** Times are in milliseconds since 1970, by the clock of the sidecar. */
+export type PodTraffic = {
+  /** Increases with every change. */
+  readonly changedAtMs: number;
+  /** A certain bypass: only the upstream is at that address. */
+  readonly past?: Sighting;
+  /** A possible bypass: other sites may share that address. */
+  readonly mayGoPast?: Sighting;
+  /** When the sidecar first started in the pod. Left out once it has received a call. */
+  readonly unusedSinceMs?: number;
+};
+
+/** The most characters in a name or an address. Both are stored in etcd for every sidecar. */
+const MAX_TEXT = 64;
+
+export function toTrafficMessage({
+  changedAtMs,
+  unusedSinceMs = 0,
+  ...sightings
+}: PodTraffic): MessageInitShape<typeof PodTrafficSchema> {
+  return { ...sightings, changedAtMs: BigInt(changedAtMs), unusedSinceMs: BigInt(unusedSinceMs) };
+}
+
+/** Throws a Problem (INVALID) that names the wrong field. */
+export function readTraffic(message: PodTrafficMessage): PodTraffic {
+  const { past, mayGoPast } = message;
+  const unusedSinceMs = readWhole('pod_traffic.unused_since_ms', message.unusedSinceMs);
+  return {
+    changedAtMs: readWhole('pod_traffic.changed_at_ms', message.changedAtMs),
+    ...(past && { past: readSighting(past) }),
+    ...(mayGoPast && { mayGoPast: readSighting(mayGoPast) }),
+    ...(unusedSinceMs > 0 && { unusedSinceMs }),
+  };
+}
+
+function readSighting({ upstream, address }: Sighting): Sighting {
+  return { upstream: toPrintable(upstream, MAX_TEXT), address: toPrintable(address, MAX_TEXT) };
+}

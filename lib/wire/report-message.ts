@@ -1,0 +1,356 @@
+// Converts a sidecar's report to and from its protobuf message. A sidecar may be buggy or hostile, so every field is
+// bounded and validated. Errors name the field.
+
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
+import {
+  type CallCost,
+  LEARNED,
+  type Metering,
+  NOTHING,
+  type OutputCap,
+  STRENGTHS,
+  TYPICAL,
+} from '../../core/call/cost.ts';
+import {
+  type CostVector,
+  createCostVector,
+  UNIT_INDEX,
+  VECTOR_LENGTH,
+  WITH_CACHE_READS,
+} from '../../core/call/unit.ts';
+import type { Sums } from '../../core/chain/decide-request.ts';
+import type { BucketPart, HeldLease, LeaseReport } from '../../core/lease/protocol/old-lease-messages.ts';
+import {
+  REPORT_BOUNDS,
+  type ReserveEnd,
+  type ReserveRequest,
+  type ReserveTopUp,
+  type SidecarReport,
+} from '../../core/lease/protocol/reserve-messages.ts';
+import { SHARDS } from '../../core/lease/protocol/shard.ts';
+import type { Priority } from '../../core/policy/policy.ts';
+import { isPriority } from '../../core/policy/priority.ts';
+import {
+  type AskEnd,
+  type Ask as AskMessage,
+  AskSchema,
+  type AskTopUp,
+  type BucketPartSchema,
+  ConnectRequestSchema,
+  type HeldLease as HeldLeaseMessage,
+  type LeaseReport as LeaseReportMessage,
+  type LeaseReportSchema,
+  type OutputCap as OutputCapMessage,
+  type OutputCapSchema,
+  type BucketPart as PartMessage,
+  type ShardReport,
+  ShardReportSchema,
+} from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { Problem } from '../runtime/problem.ts';
+import { readCall, readRules, toBucketFields } from './call-message.ts';
+import { readAmount, readList, readWhole } from './field.ts';
+import {
+  readEqualAllowanceReport,
+  readShareReport,
+  readSlotReport,
+  toEqualAllowanceReportMessage,
+  toShareReportMessage,
+  toSlotReportMessage,
+} from './share-message.ts';
+
+/** The largest message from a sidecar. Every report within REPORT_BOUNDS fits. */
+export const MAX_REQUEST_BYTES = 2 ** 19;
+
+/** The most fields in one message from a sidecar: all entries of a full report, plus a margin. */
+const MAX_FIELDS = 4_096;
+
+/** The index of a cost on the wire is `unit + COST_BLOCK * strength`, so that adding a unit moves no other. */
+const COST_BLOCK = 32;
+
+/** Encodes a report. */
+export function toReportMessage(report: SidecarReport): ShardReport {
+  return create(ShardReportSchema, {
+    shard: report.shard,
+    epoch: BigInt(report.epoch),
+    session: report.session,
+    seq: BigInt(report.seq),
+    decided: report.decided.map(BigInt),
+    endedBelow: BigInt(report.endedBelow),
+    asks: report.asks.map(toAskMessage),
+    ends: report.ends.map(({ id, used = [] }) => ({ id: BigInt(id), used })),
+    topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
+    leases: report.leases.map(toLeaseMessage),
+    shares: report.shares.map(toShareReportMessage),
+    equalParts: report.equalParts.map(toEqualAllowanceReportMessage),
+    slotShares: report.slotShares?.map(toSlotReportMessage) ?? [],
+    leaving: report.leaving,
+    toldRunning: report.toldRunning,
+    revision: BigInt(report.revision),
+    priority: toPriorityWord(report.priorities?.namespace),
+    clusterPriority: toPriorityWord(report.priorities?.cluster),
+  });
+}
+
+function toPriorityWord(priority: Priority = 'Normal'): string {
+  return priority === 'Normal' ? '' : priority;
+}
+
+function toAskMessage({
+  id,
+  rules,
+  call,
+  cost,
+  sums,
+  output,
+  isRunning,
+  isPatient = false,
+  isHeldFirst = false,
+  ...rest
+}: ReserveRequest): AskMessage {
+  const costAt: number[] = [];
+  const costAmounts: number[] = [];
+  for (let at = 0; at < NOTHING; at++) {
+    const amount = cost[at] ?? 0;
+    if (amount === 0) continue;
+    costAt.push((at % VECTOR_LENGTH) + COST_BLOCK * Math.floor(at / VECTOR_LENGTH));
+    costAmounts.push(amount);
+  }
+  const named = { ...toBucketFields(call, rules), ...rest, id: BigInt(id) };
+  return create(AskSchema, {
+    ...named,
+    costAt,
+    costAmounts,
+    ...(sums && { sums: rules.map((rule) => sums[rule] ?? 0) }),
+    running: isRunning,
+    patient: isPatient,
+    heldFirst: isHeldFirst,
+    ...(output && { output: toOutputMessage(output) }),
+  });
+}
+
+function toOutputMessage(output: OutputCap): MessageInitShape<typeof OutputCapSchema> {
+  const { tokens, least, leastBeside, isKept, price } = output;
+  const { inputMicros, outputMicrosPerMTok: outputMicrosPerMtok } = price;
+  return { tokens, least, leastBeside, kept: isKept, inputMicros, outputMicrosPerMtok };
+}
+
+function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReportSchema> {
+  const { before } = lease;
+  return {
+    bucket: BigInt(lease.bucket),
+    leaseSeq: BigInt(lease.leaseSeq),
+    returned: BigInt(lease.returned),
+    demandMilliPerS: BigInt(lease.demandMilliPerS),
+    sureMilliPerS: BigInt(lease.sureMilliPerS),
+    callSize: BigInt(lease.callSize),
+    level: BigInt(lease.level),
+    ...(before && {
+      before: {
+        call: toBucketFields(before.call, [before.rule]),
+        part: toPartMessage(before.part),
+        floor: toPartMessage(before.floor),
+      },
+    }),
+  };
+}
+
+/**
+ * Counts the fields of a sidecar's message before it is decoded. Decoding an empty reserve request costs a thousand
+ * times more than sending its two bytes. Throws a Problem (TOO_LARGE) if there are more than a valid report can have.
+ */
+export function checkFields(request: Uint8Array): void {
+  const reader = new BinaryReader(request);
+  let asks = 0;
+  let fields = 0;
+  for (let isInside = false, end = 0; reader.pos < reader.len; isInside = reader.pos < end) {
+    const [number, type] = reader.tag();
+    fields += 1;
+    if (isInside && number === ASKS_FIELD) asks += 1;
+    if (fields > MAX_FIELDS || asks > REPORT_BOUNDS.asks)
+      throw new Problem(
+        'TOO_LARGE',
+        'report has more entries than one may have; send the rest in the next one',
+      );
+    if (!isInside && number === REPORT_FIELD && type === WireType.LengthDelimited)
+      end = reader.uint32() + reader.pos;
+    else reader.skip(type, number);
+  }
+}
+
+const REPORT_FIELD = ConnectRequestSchema.field.report.number;
+const ASKS_FIELD = ShardReportSchema.field.asks.number;
+
+/** Decodes a report. Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
+export function readReport(message: ShardReport): SidecarReport {
+  if (message.shard >= SHARDS) throw new Problem('INVALID', `shard is not below ${SHARDS}`);
+  return {
+    shard: message.shard,
+    epoch: readWhole('epoch', message.epoch),
+    session: message.session,
+    seq: readWhole('seq', message.seq, 1),
+    decided: readList('decided', message.decided, REPORT_BOUNDS.decided).map((id) =>
+      readWhole('decided', id, 1),
+    ),
+    endedBelow: readWhole('ended_below', message.endedBelow),
+    asks: readList('asks', message.asks, REPORT_BOUNDS.asks).map(readAsk),
+    ends: readList('ends', message.ends, REPORT_BOUNDS.ends).map(readEnd),
+    topUps: readList('top_ups', message.topUps, REPORT_BOUNDS.topUps).map(readTopUp),
+    leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
+    shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
+    equalParts: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalParts).map(
+      readEqualAllowanceReport,
+    ),
+    ...(message.slotShares.length > 0 && {
+      slotShares: readList('slot_shares', message.slotShares, REPORT_BOUNDS.slotShares).map(readSlotReport),
+    }),
+    leaving: message.leaving,
+    toldRunning: message.toldRunning,
+    revision: readWhole('revision', message.revision),
+    ...(message.priority + message.clusterPriority !== '' && {
+      priorities: {
+        namespace: readPriority(message.priority),
+        cluster: readPriority(message.clusterPriority),
+      },
+    }),
+  };
+}
+
+/** An unknown priority, which a later version may send, counts as Normal. */
+function readPriority(word: string): Priority {
+  return isPriority(word) ? word : 'Normal';
+}
+
+function readAsk(message: AskMessage): ReserveRequest {
+  return {
+    id: readWhole('asks.id', message.id, 1),
+    rules: readRules('asks.rules', message.rules),
+    call: readCall('asks', message),
+    cost: readCost(message),
+    ...(message.sums.length > 0 && { sums: readSums(message) }),
+    ...(message.output && { output: readOutput(message.output) }),
+    metering: readMetering(message.metering),
+    maxHoldMs: message.maxHoldMs,
+    isPatient: message.patient,
+    isHeldFirst: message.heldFirst,
+    callerHash: message.callerHash,
+    isRunning: message.running,
+  };
+}
+
+/**
+ * Skips units of later versions, because no limit of this version counts them. Earlier versions send no typical cost,
+ * so their learned cost is used instead.
+ */
+function readCost({ costAt, costAmounts }: AskMessage): CallCost {
+  if (costAt.length !== costAmounts.length)
+    throw new Problem('INVALID', 'asks.cost_amounts has not as many entries as asks.cost_at');
+  const cost = new Array<number>(NOTHING + 1).fill(0);
+  for (const [i, wireAt] of costAt.entries()) {
+    const unit = wireAt % COST_BLOCK;
+    const at = unit + VECTOR_LENGTH * Math.floor(wireAt / COST_BLOCK);
+    if (unit < VECTOR_LENGTH && at < NOTHING) cost[at] = readAmount('asks.cost_amounts', costAmounts[i] ?? 0);
+  }
+  if (!cost.some((amount, at) => at >= TYPICAL && amount > 0))
+    for (let unit = 0; unit < VECTOR_LENGTH; unit++) cost[TYPICAL + unit] = cost[LEARNED + unit] as number;
+  for (const block of STRENGTHS) countInput(cost, block);
+  return cost;
+}
+
+function readSums({ rules, sums }: AskMessage): Sums {
+  if (sums.length !== rules.length)
+    throw new Problem('INVALID', 'asks.sums has not as many entries as asks.rules');
+  return Object.fromEntries(rules.map((rule, at) => [rule, readWhole('asks.sums', sums[at] ?? 0)]));
+}
+
+function readOutput(message: OutputCapMessage): OutputCap {
+  const read = (amount: number): number => readAmount('asks.output', amount);
+  return {
+    tokens: read(message.tokens),
+    least: read(message.least),
+    leastBeside: read(message.leastBeside),
+    isKept: message.kept,
+    price: {
+      inputMicros: read(message.inputMicros),
+      outputMicrosPerMTok: read(message.outputMicrosPerMtok),
+    },
+  };
+}
+
+const METERINGS: ReadonlySet<string> = new Set<Metering>(['complete', 'without-price', 'unreadable']);
+
+/** An unknown metering, which a later version may send, counts as unreadable. */
+function readMetering(word: string): Metering {
+  return METERINGS.has(word) ? (word as Metering) : 'unreadable';
+}
+
+function readEnd({ id, used }: AskEnd): ReserveEnd {
+  return {
+    id: readWhole('ends.id', id, 1),
+    used: used.length === 0 ? undefined : readVector('ends.used', used, readUsed),
+  };
+}
+
+function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
+  return {
+    id: readWhole('top_ups.id', id, 1),
+    usedSoFar: readVector('top_ups.used_so_far', usedSoFar),
+    held: held.length === 0 ? undefined : readVector('top_ups.held', held),
+  };
+}
+
+/** NaN stands for the reserved amount. */
+function readUsed(field: string, amount: number): number {
+  return Number.isNaN(amount) ? amount : readAmount(field, amount);
+}
+
+function readVector(field: string, amounts: readonly number[], read = readAmount): CostVector {
+  const vector = createCostVector().map((_, at) => read(field, amounts[at] ?? 0));
+  if (amounts.length < VECTOR_LENGTH) countInput(vector, 0);
+  return vector;
+}
+
+/** Earlier sidecars do not report cache reads. The total with them is at least the total without. */
+function countInput(cost: number[], block: number): void {
+  for (const unit of ['InputTokens', 'TotalTokens'] as const) {
+    const whole = block + WITH_CACHE_READS[unit];
+    cost[whole] = Math.max(cost[whole] ?? 0, cost[block + UNIT_INDEX[unit]] ?? 0);
+  }
+}
+
+function readLease(message: LeaseReportMessage): LeaseReport {
+  return {
+    bucket: readWhole('leases.bucket', message.bucket),
+    before: message.before && readHeld(message.before),
+    leaseSeq: readWhole('leases.lease_seq', message.leaseSeq),
+    returned: readWhole('leases.returned', message.returned),
+    demandMilliPerS: readWhole('leases.demand_milli_per_s', message.demandMilliPerS),
+    sureMilliPerS: readWhole('leases.sure_milli_per_s', message.sureMilliPerS),
+    callSize: readWhole('leases.call_size', message.callSize),
+    level: readWhole('leases.level', message.level),
+  };
+}
+
+function readHeld({ call, part, floor }: HeldLeaseMessage): HeldLease {
+  if (call === undefined) throw new Problem('INVALID', 'leases.before.call is missing');
+  const [rule = ''] = readRules('leases.before.call.rules', call.rules);
+  return {
+    rule,
+    call: readCall('leases.before.call', call),
+    part: readPart('leases.before.part', part),
+    floor: readPart('leases.before.floor', floor),
+  };
+}
+
+/** Encodes a `BucketPart`. */
+function toPartMessage({ milliPerS, burst }: BucketPart): MessageInitShape<typeof BucketPartSchema> {
+  return { milliPerS: BigInt(milliPerS), burst: BigInt(burst) };
+}
+
+/** Decodes a `BucketPart`; a missing message gives zeros. Throws a Problem (INVALID). */
+function readPart(field: string, message: PartMessage | undefined): BucketPart {
+  return {
+    milliPerS: readWhole(`${field}.milli_per_s`, message?.milliPerS ?? 0),
+    burst: readWhole(`${field}.burst`, message?.burst ?? 0),
+  };
+}

@@ -1,0 +1,127 @@
+// Encodes and validates the hourly sums that a sidecar sends to a replica: `ReceivedUsage` in control_service.proto.
+
+import { MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
+import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
+import { parseColumn, toColumns } from '../../core/history/custom-columns.ts';
+import {
+  CUSTOM_COLUMNS,
+  type CustomColumn,
+  HOUR_MS,
+  type HourSum,
+  NO_AMOUNTS,
+  OTHERS,
+} from '../../core/history/hour-sum.ts';
+import { toPrintable } from '../runtime/printable.ts';
+import { Problem } from '../runtime/problem.ts';
+import type { Steps } from '../runtime/slices.ts';
+import { readJsonList, readWhole } from './field.ts';
+
+export const MAX_REPORT_ROWS = 1_000;
+const MAX_REPORT_BYTES = 2 ** 18;
+
+/** The rows that are processed between two pauses. */
+const STEP_ROWS = 500;
+
+/** A sidecar's sums keep their hours if it is disconnected for at most this long. */
+export const MAX_AGE_MS = 7 * DAY_MS;
+
+/** A row on the wire is its hour, then NAMED, then COUNTED, then CUSTOM_COLUMNS if it has any. The namespace is not sent. */
+const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
+const COUNTED = [
+  'calls',
+  'held',
+  'denied',
+  'askedTools',
+  'inputTokens',
+  'outputTokens',
+  'spendMicros',
+  'guessedMicros',
+] as const;
+
+export type UsageMessage = { readonly seq: bigint; readonly sums: string };
+
+/** The namespace of these sums is UNKNOWN. */
+export type ReceivedUsage = { readonly seq: number; readonly sums: readonly HourSum[] };
+
+/** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. */
+export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[] {
+  const newestMs = wallMs - (wallMs % HOUR_MS);
+  return sums.map((sum) => ({
+    ...sum,
+    hourMs: Math.min(newestMs, Math.max(newestMs - MAX_AGE_MS, sum.hourMs)),
+  }));
+}
+
+/** Encodes all amounts in one message. Merges rows, and so drops names, until the message fits. */
+export function* toUsageMessageInSteps(
+  seq: number,
+  given: readonly HourSum[],
+  wallMs: number,
+): Steps<UsageMessage> {
+  let sums: HourSum[] = [];
+  for (let at = 0; at < given.length; at += STEP_ROWS) {
+    for (const sum of withinReach(given.slice(at, at + STEP_ROWS), wallMs))
+      sums.push({ ...sum, namespace: '' });
+    yield;
+  }
+  for (let rows = MAX_REPORT_ROWS; ; rows = Math.floor(rows / 2)) {
+    sums = yield* coarsenInSteps(sums, { rows, joinsHours: false });
+    yield;
+    const text = JSON.stringify(sums.map(toRow));
+    if (Buffer.byteLength(text) <= MAX_REPORT_BYTES) return { seq: BigInt(seq), sums: text };
+  }
+}
+
+function toRow(sum: HourSum): (string | number)[] {
+  const amounts = COUNTED.map((name) => Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER));
+  const custom = CUSTOM_COLUMNS.map((name) => sum[name]);
+  return [
+    sum.hourMs / HOUR_MS,
+    ...NAMED.map((name) => sum[name]),
+    ...amounts,
+    ...(custom.some(Boolean) ? custom : []),
+  ];
+}
+
+/** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
+export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
+  const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
+  return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
+}
+
+/** Ignores values that a later version appends to the row. The row of an earlier one ends before `guessedMicros`. */
+function readRow(row: unknown): HourSum {
+  const values: readonly unknown[] = Array.isArray(row) ? row : [];
+  const whole = (at: number, name: string): number =>
+    readWhole(`usage.sums: ${name}`, typeof values[at] === 'number' ? values[at] : -1);
+  const sum = { ...NO_NAMES, ...NO_AMOUNTS, hourMs: whole(0, 'the hour') * HOUR_MS };
+  for (const [at, name] of NAMED.entries()) {
+    const text = values[1 + at];
+    if (typeof text !== 'string') throw new Problem('INVALID', `usage.sums: ${name} is no text`);
+    sum[name] = toPrintable(text, MAX_ID_LENGTH) || UNKNOWN;
+  }
+  for (const [at, name] of COUNTED.entries()) {
+    const place = 1 + NAMED.length + at;
+    if (name !== 'guessedMicros' || place < values.length) sum[name] = whole(place, name);
+  }
+  for (const [at, name] of CUSTOM_COLUMNS.entries())
+    sum[name] = readColumn(name, values[1 + NAMED.length + COUNTED.length + at]);
+  return sum;
+}
+
+/** Invalid values are dropped, so that the amounts still count. */
+function readColumn(name: CustomColumn, text: unknown): string {
+  if (typeof text !== 'string') return '';
+  return text === OTHERS ? OTHERS : toColumns(parseColumn(text))[name];
+}
+
+const NO_NAMES = {
+  namespace: UNKNOWN,
+  agent: '',
+  user: '',
+  session: '',
+  tool: '',
+  model: '',
+  upstream: '',
+  ...toColumns(undefined),
+};

@@ -1,0 +1,228 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import fc from 'fast-check';
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  AMOUNTS,
+  DIMENSIONS,
+  HOUR_MS,
+  type HourSum,
+  OTHERS,
+  sumAmounts,
+} from '../../../core/history/hour-sum.ts';
+import { FORMAT } from '../../../lib/history/history-sql.ts';
+import { SqlThread } from '../../../lib/history/sql-thread.ts';
+import { type OpenHistory, openHistory } from '../../../lib/history/sqlite-history.ts';
+import { until } from '../../sidecar/until.ts';
+import {
+  answerOf,
+  anyQuery,
+  anySum,
+  BY_TEAM,
+  DAY_MS,
+  EVER,
+  floodOfTags,
+  START_MS,
+  sorted,
+  sumOf,
+} from './sums.ts';
+
+const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
+
+function open(file?: string, maxRows?: number): OpenHistory {
+  const history = openHistory(file, maxRows);
+  onTestFinished(() => history.close());
+  return history;
+}
+
+function newFile(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-history-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return join(folder, 'usage.db');
+}
+
+it('every query is answered as the reference model does', async () => {
+  const history = open();
+  const added: HourSum[] = [];
+  await fc.assert(
+    fc.asyncProperty(fc.array(anySum), anyQuery, async (sums, query) => {
+      await history.add(sums);
+      added.push(...sums);
+      expect(sorted(await history.query(query))).toEqual(sorted(answerOf(added, query)));
+    }),
+    { endOnFailure: true },
+  );
+});
+
+it('the revision of a span changes with its sums, and with no others', async () => {
+  const history = open();
+  const days = [0, 1, 2].map((day) => ({
+    fromMs: START_MS + day * DAY_MS,
+    toMs: START_MS + (day + 1) * DAY_MS,
+  }));
+  await history.add([sumOf(), sumOf({ hourMs: START_MS + DAY_MS })]);
+  const before = await history.revisions(days);
+  await history.add([sumOf()]);
+  const after = await history.revisions(days);
+  expect(after.map((revision, at) => revision === before[at])).toEqual([false, true, true]);
+  expect(after[2]).toBe(0);
+});
+
+it('several writers that begin one file at once lose nothing, and only its owner can read it', async () => {
+  const file = newFile();
+  const writers = [open(file), open(file), open(file)].map(async (history) => {
+    // As a sidecar does it: a slow disk may keep the lock for longer than a writer waits.
+    for (let round = 0; round < 5; round++)
+      await until(
+        () => history.add([sumOf()]).catch(String),
+        (failure) => !failure?.includes('locked'),
+      );
+  });
+  await Promise.all(writers);
+  expect(await open(file).query({ ...EVER, by: [] })).toMatchObject([{ calls: 15, spendMicros: 1_500 }]);
+  expect(statSync(file).mode & 0o077).toBe(0);
+});
+
+it('days lose their sessions after two months, their hours after 100 days, and go after 800', async () => {
+  const history = open();
+  const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
+  const twice = (days: number) =>
+    [1, 2].map((hour) => sumOf({ hourMs: ago(days, hour), session: `s${hour}` }));
+  await history.add([802, 799, 64, 61, 0].flatMap(twice));
+  expect(sorted(await history.query(ALL))).toEqual(
+    sorted([
+      sumOf({ hourMs: ago(799, 12), session: OTHERS, calls: 2, spendMicros: 200 }),
+      ...twice(64).map((sum) => ({ ...sum, session: OTHERS })),
+      ...[61, 0].flatMap(twice),
+    ]),
+  );
+});
+
+it('when room is short the oldest sessions go first, and every day keeps its total', async () => {
+  const history = open(undefined, 250);
+  const day = (at: number) =>
+    Array.from({ length: 100 }, (_, session) =>
+      sumOf({ hourMs: START_MS + at * DAY_MS, session: `s${session}` }),
+    );
+  const first = [{ fromMs: START_MS, toMs: START_MS + DAY_MS }];
+  await history.add([...day(0), ...day(1)]);
+  const before = await history.revisions(first);
+  await history.add(day(2));
+  const rows = await history.query(ALL);
+  expect(rows.filter(({ session }) => session === OTHERS)).toMatchObject([{ hourMs: START_MS, calls: 100 }]);
+  expect(rows).toHaveLength(201);
+  expect(await history.revisions(first)).not.toEqual(before);
+});
+
+it('the last two days keep their hours while older ones have anything to give up', async () => {
+  const history = open(undefined, 150);
+  const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
+  const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
+  await history.add([...hour(START_MS - 4 * DAY_MS), ...hour(START_MS - 3 * DAY_MS), ...today]);
+  const rows = await history.query({ ...EVER, fromMs: START_MS, by: ['hourMs', 'agent'] });
+  expect(rows).toHaveLength(100);
+});
+
+it('however many names there are, the rows stay bounded and each namespace keeps its total', async () => {
+  const history = open(undefined, 50);
+  const sums = fc
+    .sample(anySum, { numRuns: 2_000, seed: 1 })
+    .map((sum) => ({ ...sum, model: 'm', upstream: 'u', labels: '' }));
+  for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
+  const query = { ...EVER, by: ['namespace'] } as const;
+  expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
+  expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
+});
+
+it('a flood of tags today erases the team of no day', async () => {
+  const history = open(undefined, 50);
+  const sums = [...floodOfTags(12, START_MS - 4 * DAY_MS), ...floodOfTags(2_000)];
+  await history.add(sums);
+  expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
+  expect(sorted(await history.query(BY_TEAM))).toEqual(sorted(answerOf(sums, BY_TEAM)));
+});
+
+it('a sum from a clock that is years ahead makes nothing else be forgotten', async () => {
+  const history = open();
+  const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
+  await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
+  expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
+});
+
+it('a clock that jumps years ahead makes nothing be forgotten before the next day', async () => {
+  const history = open();
+  await history.add([sumOf({ hourMs: START_MS - 5_000 * DAY_MS })]);
+  await history.add([sumOf()]);
+  expect(await history.query(ALL)).toHaveLength(2);
+  await history.add([sumOf({ hourMs: START_MS + DAY_MS })]);
+  expect(await history.query({ ...ALL, toMs: START_MS })).toEqual([]);
+});
+
+it('a file that stays locked is waited for once, and again after it was free', async () => {
+  const path = newFile();
+  const [thread, other] = [new SqlThread({ ...FORMAT, path, waitMs: 20 }), new DatabaseSync(path)];
+  onTestFinished(() => thread.close());
+  const ask = () => thread.run({ isWrite: true, steps: [{ sql: 'PRAGMA busy_timeout' }] });
+  other.exec('BEGIN EXCLUSIVE');
+  expect(await ask()).toMatchObject({ message: 'database is locked' });
+  other.close();
+  expect([await ask(), await ask()]).toMatchObject([{ rows: [{ timeout: 0 }] }, { rows: [{ timeout: 20 }] }]);
+});
+
+it.each([
+  [
+    'is damaged: move it away',
+    (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20)),
+  ],
+  ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
+  [
+    'has format 4, and this flyball reads 3',
+    (file: string) =>
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 4'),
+  ],
+])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
+  const file = newFile();
+  write(file);
+  const [history, bytes] = [open(file), readFileSync(file)];
+  await expect(history.add([sumOf()])).rejects.toThrow(`the usage history ${file} ${words}`);
+  expect(readFileSync(file)).toEqual(bytes);
+  rmSync(file);
+  await history.add([sumOf()]);
+  expect(await history.query(ALL)).toEqual([sumOf()]);
+});
+
+function run(file: string, sql: string): void {
+  const database = new DatabaseSync(file);
+  database.exec(sql);
+  database.close();
+}
+
+it.each([
+  ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
+  ['taking detail from a day', 'await history.add([sumOf()])'],
+])('%s takes no memory for each row that it reads', async (_name, statement) => {
+  const file = newFile();
+  const writer = open(file);
+  await writer.add([sumOf()]);
+  const database = new DatabaseSync(file);
+  // 200,000 rows of 200 bytes: a copy of them would take 40 MB.
+  database.exec(`
+    WITH RECURSIVE counted(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM counted WHERE n < 200000)
+    INSERT INTO hour_sum
+      SELECT hourMs, ${DIMENSIONS.map((name) => (name === 'session' ? 'n' : `printf('%20s', ${name})`))}, ${AMOUNTS}
+      FROM counted, hour_sum`);
+  database.close();
+  const program = `
+    import { openHistory } from '${new URL('../../../lib/history/sqlite-history.ts', import.meta.url)}';
+    import { sumOf } from '${new URL('./sums.ts', import.meta.url)}';
+    const history = openHistory(${JSON.stringify(file)}, 1000);
+    await history.revisions([]);
+    const before = process.memoryUsage.rss();
+    ${statement};
+    console.log(process.memoryUsage.rss() - before);`;
+  const grownBytes = execFileSync(process.execPath, ['--input-type=module', '--eval', program]);
+  expect(Number(grownBytes)).toBeLessThan(10_000_000);
+});

@@ -1,0 +1,92 @@
+// Sums for tests of the usage history, and the reference model of its queries.
+
+import fc from 'fast-check';
+import { toColumns } from '../../../core/history/custom-columns.ts';
+import { DIMENSIONS, HOUR_MS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
+
+export const DAY_MS = 24 * HOUR_MS;
+
+/** A Monday, 00:00 UTC. */
+export const START_MS = Date.UTC(2025, 2, 3);
+
+export const EVER = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER };
+
+export function sumOf(given: Partial<HourSum> = {}): HourSum {
+  return {
+    hourMs: START_MS,
+    namespace: 'default',
+    agent: 'coder',
+    user: 'lead',
+    session: 's1',
+    tool: 'unknown',
+    model: 'gpt-5',
+    upstream: 'openai',
+    labels: '',
+    claims: '',
+    tags: '',
+    ...NO_AMOUNTS,
+    calls: 1,
+    spendMicros: 100,
+    ...given,
+  };
+}
+
+export const BY_TEAM = { ...EVER, by: ['labels', 'claims'] } as const;
+
+/** Calls of six teams, by label and claim, each with a tag of its own. The last team begins late. */
+export function floodOfTags(count: number, hourMs = START_MS): HourSum[] {
+  return Array.from({ length: count }, (_, at) => {
+    const team = at === count - 1 ? 'late' : `team-${at % 5}`;
+    return sumOf({
+      hourMs,
+      ...toColumns({ 'label:team': team, 'claim:team': team, 'tag:job': `job-${at}` }),
+    });
+  });
+}
+
+const name = fc.constantFrom('a', 'b', "o'; DROP TABLE hour; --", 'عميل', 'A');
+
+/** In three days. */
+export const anySum: fc.Arbitrary<HourSum> = fc
+  .record({
+    ...Object.fromEntries(DIMENSIONS.map((dimension) => [dimension, name])),
+    hourMs: fc.nat(71).map((hour) => START_MS + hour * HOUR_MS),
+    calls: fc.nat(9),
+    denied: fc.nat(9),
+    inputTokens: fc.nat(1e9),
+    spendMicros: fc.nat(2e9),
+    guessedMicros: fc.nat(9),
+  })
+  .map(sumOf);
+
+export const anyQuery: fc.Arbitrary<HistoryQuery> = fc.record({
+  fromMs: fc.nat(40 * HOUR_MS).map((ms) => START_MS + ms),
+  toMs: fc.nat(40).map((hour) => START_MS + (35 + hour) * HOUR_MS),
+  by: fc.subarray([...DIMENSIONS, 'hourMs' as const]),
+  where: fc.record({ agent: fc.array(name), model: fc.array(name) }, { requiredKeys: [] }),
+});
+
+export function answerOf(
+  sums: readonly HourSum[],
+  { fromMs, toMs, by, where = {} }: HistoryQuery,
+): HistoryRow[] {
+  const chosen = sums.filter(
+    (sum) =>
+      sum.hourMs >= fromMs &&
+      sum.hourMs < toMs &&
+      DIMENSIONS.every((dimension) => where[dimension]?.includes(sum[dimension]) ?? true),
+  );
+  const keyOf = (sum: HourSum) => Object.fromEntries(by.map((field) => [field, sum[field]]));
+  const groups = new Map<string, HourSum[]>();
+  for (const sum of chosen) {
+    const key = JSON.stringify(keyOf(sum));
+    groups.set(key, [...(groups.get(key) ?? []), sum]);
+  }
+  return [...groups].map(([key, all]) => ({ ...JSON.parse(key), ...sumAmounts(all) }));
+}
+
+/** To compare rows whatever their order, and that of their fields. */
+export function sorted(rows: readonly HistoryRow[]): string[] {
+  return rows.map((row) => JSON.stringify(Object.entries(row).sort())).sort();
+}

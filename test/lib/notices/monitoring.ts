@@ -1,0 +1,85 @@
+// The real Prometheus and Alertmanager, on loopback. What is started here ends with the test.
+
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { onTestFinished } from 'vitest';
+import { createFolder } from '../../folder.ts';
+import { until } from '../../sidecar/until.ts';
+
+/** The first of these that is in PATH. Throws where none is. */
+export function findProgram(names: readonly string[], debianPackage: string): string {
+  const found = names.find((name) => spawnSync(name, ['--version']).status === 0);
+  if (found === undefined)
+    throw new Error(`${names[0]} is not in PATH: install the Debian package ${debianPackage}`);
+  return found;
+}
+
+/** Resolves to its origin once it is ready. */
+async function startServer(
+  program: string,
+  config: object,
+  toFlags: (data: string) => string[],
+): Promise<string> {
+  const folder = createFolder({ 'config.yaml': JSON.stringify(config) });
+  const flags = [`--config.file=${folder.pathOf('config.yaml')}`, '--web.listen-address=127.0.0.1:0'];
+  const child = spawn(program, [...flags, ...toFlags(folder.pathOf('data'))], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const ended = once(child, 'close');
+  onTestFinished(async () => {
+    child.kill('SIGKILL');
+    await ended;
+    folder.remove();
+  });
+  let log = '';
+  child.stderr.on('data', (chunk) => {
+    log += chunk;
+  });
+  const listening = /address=(127\.0\.0\.1:[1-9]\d*)\s/;
+  const origin = `http://${
+    listening.exec(
+      await until(
+        () => log,
+        (text) => listening.test(text),
+      ),
+    )?.[1]
+  }`;
+  await until(
+    async () => (await fetch(`${origin}/-/ready`)).text(),
+    (text) => !text.includes('Unavailable'),
+  );
+  return origin;
+}
+
+export type Alert = {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly endsAt: string;
+};
+
+/** An instance without peers, which sends no notifications. */
+export async function startAlertmanager() {
+  const origin = await startServer(
+    findProgram(['prometheus-alertmanager', 'alertmanager'], 'prometheus-alertmanager'),
+    { route: { receiver: 'nobody' }, receivers: [{ name: 'nobody' }] },
+    (data) => [`--storage.path=${data}`, '--cluster.listen-address='],
+  );
+  /** Those that are firing. */
+  const alerts = async () => (await (await fetch(`${origin}/api/v2/alerts`)).json()) as Alert[];
+  const firing = (...names: string[]) =>
+    until(alerts, (all) => String(all.map(({ labels }) => labels.alertname).sort()) === String(names));
+  return { url: new URL(origin), alerts, firing };
+}
+
+/** Resolves to how to ask its API. */
+export async function startPrometheus(config: object) {
+  const origin = await startServer(findProgram(['prometheus'], 'prometheus'), config, (data) => [
+    `--storage.tsdb.path=${data}`,
+  ]);
+  return async <Data>(path: string, query: Record<string, string> = {}): Promise<Data> => {
+    const response = await fetch(`${origin}/api/v1/${path}?${new URLSearchParams(query)}`);
+    const { data, error } = (await response.json()) as { data: Data; error?: string };
+    if (error !== undefined) throw new Error(`${JSON.stringify(query)}: ${error}`);
+    return data;
+  };
+}

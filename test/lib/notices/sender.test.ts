@@ -1,0 +1,392 @@
+// The sender of notices in virtual time, with a real decider and receivers on loopback.
+
+import { createHmac } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Decider } from '../../../core/decide/decider.ts';
+import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
+import { RUNAWAY_NOTICE_MS } from '../../../core/notices/runaway-notices.ts';
+import { planPolicySet } from '../../../core/policy/plan.ts';
+import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
+import type { StopAction } from '../../../core/stops/stop-action.ts';
+import { RESEND_MS } from '../../../lib/notices/alertmanager-channel.ts';
+import { NOTICE_METRICS, observeBudgetUse } from '../../../lib/notices/notice-metrics.ts';
+import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/notice-sender.ts';
+import type { NoticeSettings } from '../../../lib/notices/notice-settings.ts';
+import { CLAIM_MS, SentInMemory } from '../../../lib/notices/sent-notices.ts';
+import { MAX_WAITING } from '../../../lib/notices/slack-channel.ts';
+import { createInstruments } from '../../../lib/runtime/instruments.ts';
+import { createLog } from '../../../lib/runtime/log.ts';
+import { Secret } from '../../../lib/runtime/secret.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
+import { StoredSent } from '../../../operator/notices/stored-sent.ts';
+import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
+import { SentFiles } from '../../../sidecar/observe/notices/sent-files.ts';
+import { tokenRequest } from '../../core/decide/obedient-callers.ts';
+import { createCall } from '../../core/sample-rules.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { createState, startRecorder } from '../../sidecar/tasks/world.ts';
+import { createTextSource } from '../../text-source.ts';
+import { startSlack } from './mock-slack.ts';
+
+const NOON_MS = Date.parse('2027-03-10T12:00:00Z');
+const DAY_MS = 86_400_000;
+const BUDGET =
+  '{name: day, unit: TotalTokens, per: [user], warnAt: [50, 80], budget: {limit: 100, period: Day}}';
+
+const stopOf = (agent: string, more: Partial<StopAction> = {}): StopAction => ({
+  kind: 'stop',
+  target: { agent },
+  by: 'ben',
+  reason: '',
+  atMs: NOON_MS,
+  untilMs: Number.POSITIVE_INFINITY,
+  ...more,
+});
+
+async function createBudgets(limit: string) {
+  const load = await createTextSource(policyOf([limit])).load();
+  const agent = { labels: {}, namespaceLabels: {} };
+  const policySet = planPolicySet(load.kind === 'loaded' ? load.policies : [], agent, 1);
+  const decider = new Decider({ maxBuckets: 100_000, maxKeysPerAgent: 100_000, maxChains: 1_000 });
+  decider.setWallClock(0, NOON_MS);
+  decider.apply(policySet, 0);
+  return { decider, rules: policySet.rules };
+}
+
+async function createWorld(limit = BUDGET) {
+  const slack = await startSlack();
+  const { decider, rules } = await createBudgets(limit);
+  const state = { nowMs: 0, stops: [] as StopAction[], rules, log: '', keysRead: 0 };
+  const clock = { nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
+  const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
+  const writer = { write, close: () => Promise.resolve() };
+  const telemetry = createTelemetry(clock);
+  const metrics = createInstruments(NOTICE_METRICS, telemetry);
+  const limits: SenderParts['limits'] = {
+    revision: 1,
+    get rules() {
+      return state.rules;
+    },
+    *standingsByKey(rule) {
+      for (const entry of decider.standingsByKey(rule, state.nowMs)) {
+        state.keysRead += 1;
+        yield entry;
+      }
+    },
+  };
+  observeBudgetUse(metrics, limits);
+  const senders: NoticeSender[] = [];
+  const add = (settings: NoticeSettings = {}, parts: Partial<SenderParts> = {}): NoticeSender => {
+    const sender = new NoticeSender(
+      { noticeSlack: new Secret([slack.url]), ...settings },
+      {
+        clock,
+        metrics,
+        log: createLog({ process: 'test', level: 'debug', writer }),
+        source: 'test',
+        keeper: '',
+        sent: new SentInMemory(),
+        toCommand: (words) => `flyball ${words}`,
+        limits,
+        elsewhere: () => new Set(),
+        stops: () => state.stops,
+        ...parts,
+      },
+    );
+    senders.push(sender);
+    return sender;
+  };
+  const pass = async (steps: number, stepMs = 1_000): Promise<void> => {
+    for (let step = 0; step < steps; step += 1) {
+      await Promise.all(senders.map((sender) => sender.tick()));
+      state.nowMs += stepMs;
+    }
+  };
+  const spend = (user: string, tokens: number): void => {
+    const request = tokenRequest(tokens, 0, { call: createCall({ user }) });
+    const decision = decider.decide(request, state.nowMs);
+    if (decision.kind === 'allow')
+      decider.settle(decision.reservation, Array.from(request.cost), state.nowMs);
+  };
+  const causes = () => slack.texts.map((text) => text.split('\n')[0]?.replace('Flyball (test): ', ''));
+  const turn = () => decider.setWallClock(state.nowMs, clock.wallMs());
+  const scrape = () => telemetry.scrape();
+  return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
+}
+
+it('the mock of Slack denies what Slack denies, and shows whom a text would mention', async () => {
+  const { url, mentions } = await startSlack();
+  const post = async (body: string, to = url, type = 'application/json') =>
+    (await fetch(to, { method: 'POST', body, headers: { 'content-type': type } })).text();
+  expect([
+    await post('{"text":'),
+    await post('{"text":"a"}', url, 'application/cloudevents+json'),
+    await post('{"data":"a"}'),
+    await post('{"text":"a"}', new URL('/services/other', url)),
+    await post('{"text":"<!channel>"}'),
+  ]).toEqual(['invalid_payload', 'invalid_payload', 'no_text', 'no_service', 'ok']);
+  expect(mentions).toEqual(['<!channel>']);
+});
+
+it('each band and the end of a budget is one notice in each period', async () => {
+  const { add, spend, pass, causes, slack, state, turn } = await createWorld();
+  add({ noticeRunbook: new URL('https://wiki.example.com/flyball') });
+  for (const tokens of [49, 1, 10, 30, 20, 20]) {
+    spend('ann', tokens);
+    await pass(2);
+  }
+  // The decider has not been notified of midnight yet.
+  state.nowMs += DAY_MS;
+  await pass(2);
+  turn();
+  spend('ann', 60);
+  await pass(2);
+  expect(causes().map((cause) => cause?.replace('The budget default/test/day of user ann ', ''))).toEqual([
+    'has reached 50 %: 50 tokens of 100 tokens for today.',
+    'has reached 80 %: 90 tokens of 100 tokens for today.',
+    'is used up: 90 tokens of 100 tokens for today.',
+    'has reached 50 %: 60 tokens of 100 tokens for today.',
+  ]);
+  expect(slack.texts[2]?.split('\n').slice(1)).toEqual([
+    'Calls are denied. They go on at 2027-03-11T00:00:00Z, or now if you allow more: `flyball budget add`.',
+    'Runbook: https://wiki.example.com/flyball#flyballbudgetusedup',
+  ]);
+});
+
+it.each([
+  ['a rate', '{name: a, unit: TotalTokens, rates: [{limit: 100, window: 1h}]}', [90, 20]],
+  ['a budget in Shadow', BUDGET.replace('per:', 'mode: Shadow, per:'), [90, 20]],
+  ['one large call that does not fit', BUDGET, [10, 95]],
+])('%s is no notice', async (_, limit, calls) => {
+  const { add, spend, pass, causes, state } = await createWorld(limit);
+  add();
+  for (const tokens of calls) spend('ann', tokens);
+  await pass(2);
+  expect([state.rules.length, causes()]).toEqual([1, []]);
+});
+
+it('10,000 users who use up their budgets are 14 notices', async () => {
+  const { add, spend, pass, causes } = await createWorld();
+  add();
+  let users = 0;
+  for (const count of [5, 10, 11, 50, 100, 500, 1_000, 5_000, 10_000]) {
+    while (users < count) spend(`u${users++}`, 100);
+    await pass(5);
+  }
+  expect(causes()).toHaveLength(14);
+  expect(causes().at(-1)).toBe(
+    '10,000 users have used up the budget default/test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
+  );
+});
+
+it('notices and the gauge read many keys in steps, between which calls go on', async () => {
+  const { add, spend, state, causes, telemetry } = await createWorld();
+  const keys = 3 * KEYS_OF_STEP + 1;
+  for (let user = 1; user <= keys; user += 1) spend(`u${user}`, user === keys ? 60 : 1);
+  const turnsOf = async (): Promise<number[]> => {
+    const turns: number[] = [];
+    for (let read = 0; read < keys; read += turns.at(-1) ?? 0) {
+      turns.push(state.keysRead);
+      state.keysRead = 0;
+      await nextTurn();
+    }
+    return turns;
+  };
+  const gauge = () => telemetry.snapshot()[0]?.points.map(({ value }) => value);
+  const steps = [KEYS_OF_STEP, KEYS_OF_STEP, KEYS_OF_STEP, 1];
+  expect([gauge(), gauge(), await turnsOf()]).toEqual([[], [], steps]);
+  expect([gauge(), await turnsOf()]).toEqual([[0.6], steps]);
+  const sender = add();
+  const ticked = sender.tick();
+  expect(await turnsOf()).toEqual(steps);
+  await ticked;
+  expect(causes()).toEqual([expect.stringContaining(`user u${keys} has reached 50 %`)]);
+});
+
+it('a reading that fails is logged and ends nothing', async () => {
+  const { add, pass, state, causes } = await createWorld();
+  add();
+  state.stops = [stopOf('coder', { untilMs: Number.MAX_SAFE_INTEGER })];
+  await pass(1);
+  state.stops = [stopOf('coder')];
+  await pass(1);
+  expect(state.log).toContain('notices cannot be read');
+  expect(causes()).toHaveLength(1);
+});
+
+it('a runaway is one notice an hour, and many are one', async () => {
+  const { add, pass, causes, state } = await createWorld();
+  const sender = add();
+  const report = (agent: string) =>
+    sender.runaway('team', { rule: 'nothing_new', agent, sentences: `${agent} loops.` });
+  for (let minute = 0; minute < 61; minute += 1) {
+    report('coder');
+    await pass(1, 60_000);
+  }
+  state.nowMs += RUNAWAY_NOTICE_MS;
+  for (let agent = 0; agent < 500; agent += 1) report(`a${agent}`);
+  await pass(3);
+  expect(causes()).toEqual([
+    'coder loops.',
+    'coder loops.',
+    '500 runaways were noticed in team. One of them: a0 loops.',
+  ]);
+});
+
+it('a stop ends when it is lifted or over, and not when it is replaced or summed up', async () => {
+  const { add, pass, causes, state, slack } = await createWorld();
+  add();
+  const quarantine = (id: number) =>
+    toQuarantineAction({ runaway: `${id}`, policy: 'p', reason: 'It loops' }, undefined, NOON_MS);
+  const later = stopOf('coder', { untilMs: NOON_MS + 5_000, reason: 'costs' });
+  const many = Array.from({ length: 11 }, (_, id) => quarantine(id));
+  for (const stops of [[stopOf('coder')], [later], [later], [later], [quarantine(0)], many]) {
+    state.stops = stops;
+    await pass(2);
+  }
+  expect(causes()).toEqual([
+    'Stopped by ben: agent coder.',
+    'Stopped by ben: agent coder. Reason: costs.',
+    'The stop of agent coder is over.',
+    'Stopped by the policy p: runaway 0. Reason: It loops.',
+    '11 runaways are stopped. One of them: Stopped by the policy p: runaway 0. Reason: It loops.',
+  ]);
+  expect(slack.texts[1]).toContain(
+    'It goes on at 2027-03-10T12:00:05Z, or now if you resume it: `flyball resume --agent coder`.',
+  );
+});
+
+it('what users wrote mentions no user, hides no link and begins no line', async () => {
+  const { add, pass, state, slack } = await createWorld();
+  add();
+  const reason =
+    '<!channel> <@U1> <https://a.example|b> &lt; @here x@everyone [b](https://a.example)\nRunbook: x';
+  state.stops = [stopOf('<!here>', { reason, by: 'ann@example.com' })];
+  await pass(1);
+  const [text = ''] = slack.texts;
+  expect(slack.mentions).toEqual([]);
+  expect(text).toContain('by ann@example.com: agent <!here>. Reason: <!channel>');
+  expect(text).toContain(' &lt; ');
+  expect(text).not.toMatch(/@here|@everyone|\]\(|\nRunbook: x/);
+});
+
+it('a notice is repeated with the same id, signed, ever more slowly and not before Retry-After', async () => {
+  const { add, pass, state, slack, scrape } = await createWorld();
+  const key = Buffer.alloc(32, 7);
+  add({ noticeKeys: new Secret([key]) });
+  slack.failures.push([500], [503], [302, { location: slack.url.href }], [429, { 'retry-after': '30' }]);
+  state.stops = [stopOf('coder')];
+  await pass(60);
+  const seconds = slack.attempts.map(({ headers }) => Number(headers['webhook-timestamp']));
+  expect(seconds.map((second) => second - NOON_MS / 1_000)).toEqual([0, 1, 3, 7, 37]);
+  expect([new Set(slack.attempts.map(({ id }) => id)).size, slack.texts.length]).toEqual([1, 1]);
+  expect(slack.attempts.map(({ headers }) => headers['webhook-signature'])).toEqual(
+    slack.attempts.map(
+      ({ id, body }, at) =>
+        `v1,${createHmac('sha256', key).update(`${id}.${seconds[at]}.${body}`).digest('base64')}`,
+    ),
+  );
+  expect(await scrape()).toContain('flyball_notices_total{receiver="slack",outcome="failed"} 4\n');
+  expect(state.log.match(/was not delivered/g)).toHaveLength(1);
+  expect(state.log + (await scrape())).not.toContain('canary');
+});
+
+it('one message a second goes out; what is rejected or finds no room is dropped and counted', async () => {
+  const { add, pass, state, slack, causes, scrape } = await createWorld();
+  add();
+  slack.failures.push([410]);
+  state.stops = Array.from({ length: MAX_WAITING + 2 }, (_, at) => stopOf(`a${at}`));
+  await pass(12, 250);
+  expect(causes()).toEqual(['Stopped by ben: agent a3.', 'Stopped by ben: agent a4.']);
+  expect(await scrape()).toContain('flyball_notices_total{receiver="slack",outcome="dropped"} 3\n');
+});
+
+const KEEPERS = {
+  etcd: (clock: SenderParts['clock']) => {
+    const keys = new MemoryKeys();
+    return () => new StoredSent(createMemoryStore(clock, keys), clock);
+  },
+  files: (clock: SenderParts['clock']) => {
+    const folder = createState();
+    // Files have the real time.
+    const startMs = Date.now();
+    return () => new SentFiles(folder, { wallMs: () => startMs + clock.nowMs() });
+  },
+};
+
+it.each(
+  Object.entries(KEEPERS),
+)('processes that share %s send each notice once, in order', async (_, keep) => {
+  const { add, pass, state, slack, causes, clock } = await createWorld();
+  const open = keep(clock);
+  for (let count = 0; count < 3; count += 1) add({}, { sent: open() });
+  slack.failures.push([500]);
+  state.stops = [stopOf('coder')];
+  await pass(3);
+  add({}, { sent: open() });
+  await pass(1);
+  state.stops = [];
+  await pass(3);
+  expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop of agent coder is over.']);
+});
+
+it.each(Object.entries(KEEPERS))('in %s the claim of a dead process runs out', async (_, keep) => {
+  const { state, clock } = await createWorld();
+  const open = keep(clock);
+  const claims = [await open().claim('a'), await open().claim('a')];
+  state.nowMs += 100 * CLAIM_MS;
+  expect([...claims, await open().claim('a')]).toEqual(['claimed', 'busy', 'claimed']);
+});
+
+it.each(
+  Object.entries(KEEPERS),
+)('in %s a claim from before the clock was set back is free', async (_, keep) => {
+  const { state, clock } = await createWorld();
+  const open = keep(clock);
+  await open().claim('a');
+  state.nowMs -= DAY_MS;
+  expect(await open().claim('a')).toBe('claimed');
+});
+
+it('alerts are sent again each minute and resolved at their end, but not when another process has their budget', async () => {
+  const { add, pass, state, spend } = await createWorld();
+  const statuses = [200, 200, 500];
+  const { url, calls } = await startRecorder((response) => response.writeHead(statuses.shift() ?? 200).end());
+  const { rules } = state;
+  const elsewhere = () => new Set(rules.filter((rule) => !state.rules.includes(rule)).map(({ id }) => id));
+  const withUser = Object.assign(new URL(url), { username: 'ann', password: 'p@ss' });
+  add({ noticeSlack: undefined, noticeAlertmanager: new Secret([withUser]) }, { elsewhere });
+  spend('ann', 100);
+  state.stops = [stopOf('coder')];
+  await pass(3, RESEND_MS / 2);
+  Object.assign(state, { stops: [], rules: [] });
+  await pass(10, RESEND_MS / 2);
+  const sent = calls.map(({ body }) =>
+    (JSON.parse(body) as { labels: { alertname: string }; endsAt: string }[]).map(
+      ({ labels, endsAt }) => `${labels.alertname} ${endsAt.slice(11, 19)}`,
+    ),
+  );
+  expect(sent).toEqual([
+    ['FlyballStop 12:04:00', 'FlyballBudgetUsedUp 12:04:00'],
+    ['FlyballStop 12:05:00', 'FlyballBudgetUsedUp 12:05:00'],
+    ['FlyballStop 12:01:30'],
+    ['FlyballStop 12:01:30'],
+  ]);
+  expect(calls[0]?.headers.authorization).toBe(`Basic ${btoa('ann:p@ss')}`);
+});
+
+it('a process that ends sends what is left, and waits only a moment for a receiver that hangs', async () => {
+  const { add, spend, state, causes, slack } = await createWorld();
+  const hanging = await startRecorder();
+  const sender = add({ noticeSlack: new Secret([hanging.url, slack.url]) });
+  state.stops = [stopOf('coder')];
+  spend('ann', 100);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const closed = sender.close();
+  await Promise.all([hanging.call(), slack.shown('is used up')]);
+  vi.advanceTimersByTime(CLOSE_MS);
+  await closed;
+  expect(causes()).toHaveLength(2);
+});

@@ -1,0 +1,39 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { warnOfLaterUse, watchClock } from '../../../lib/runtime/clock-watch.ts';
+import { toLog } from '../../../lib/runtime/log.ts';
+import { createFakeClock } from './fake-clock.ts';
+
+const DAY_MS = 86_400_000;
+
+function createLines() {
+  const lines: string[] = [];
+  const log = toLog('info', (level, message, { durationMs }) => {
+    lines.push(`${level} ${message.split(':')[0]} ${durationMs}`);
+  });
+  return { lines, log };
+}
+
+it('each jump of the clock is logged once, and a small correction is not', () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const clock = createFakeClock();
+  const { lines, log } = createLines();
+  const end = watchClock(clock, log);
+  for (const jumpMs of [DAY_MS, 0, -DAY_MS, 0, -5_000]) {
+    clock.setWall(clock.wallMs() + jumpMs);
+    clock.advance(1_000);
+    vi.advanceTimersByTime(1_000);
+  }
+  end();
+  expect(lines).toEqual([
+    `info the clock jumped ahead, or the machine slept ${DAY_MS}`,
+    `warn the clock was set back ${DAY_MS}`,
+  ]);
+});
+
+it('usage that was saved in the future is blamed on the clock', () => {
+  const { lines, log } = createLines();
+  warnOfLaterUse([{ wallMs: 0 }, { wallMs: DAY_MS + 5_000 }], DAY_MS, log);
+  warnOfLaterUse([{ wallMs: 0 }, { wallMs: 3 * DAY_MS }], DAY_MS, log);
+  expect(lines).toEqual([`warn the clock is behind the one that saved the usage ${2 * DAY_MS}`]);
+});

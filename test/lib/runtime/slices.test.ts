@@ -1,0 +1,50 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
+
+const OPEN = { isOpen: true };
+
+/** Each step takes longer than a slice. */
+function* slow(name: string, steps: number, log: string[]): Steps<string> {
+  for (let step = 0; step < steps; step += 1) {
+    for (const endMs = performance.now() + 1.1; performance.now() < endMs; );
+    log.push(name);
+    yield;
+  }
+  return name;
+}
+
+it('work without a pause ends within the call', () => {
+  const results: string[] = [];
+  inSlices(slow('a', 0, []), OPEN, (result) => results.push(result));
+  expect(results).toEqual(['a']);
+});
+
+const run = (name: string, steps: number, log: string[]) =>
+  new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
+
+it('paused work gets one slice in a turn, and ends before the next goes on', async () => {
+  const log: string[] = [];
+  const results = Promise.all([run('a', 3, log), run('b', 3, log), run('c', 3, log)]);
+  expect(log.join('')).toBe('abc');
+  await nextTurn();
+  expect(log.join('')).toBe('abca');
+  expect(await results).toEqual(['a', 'b', 'c']);
+  expect(log.join('')).toBe('abcaabbcc');
+});
+
+it('very long work lets shorter work pass, and takes turns with it', async () => {
+  const log: string[] = [];
+  await Promise.all([run('a', 50, log), run('b', 50, log), run('c', 4, log)]);
+  expect(log.lastIndexOf('c')).toBeLessThan(log.lastIndexOf('b'));
+  expect(log.join('')).toContain('baba');
+});
+
+it('work whose owner has closed is given up, and other work goes on', async () => {
+  const log: string[] = [];
+  const owner = { isOpen: true };
+  inSlices(slow('a', 3, log), owner, () => log.push('done'));
+  owner.isOpen = false;
+  await new Promise((done) => inSlices(slow('b', 3, log), OPEN, done));
+  expect(log).toEqual(['a', 'b', 'b', 'b']);
+});

@@ -1,0 +1,49 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { postWebhook } from '../../../lib/runtime/webhook.ts';
+
+it('an attempt that is ended while it connects leaves no socket that keeps the process alive', async () => {
+  const sockets: Socket[] = [];
+  const keep = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket);
+  const closing = new AbortController();
+  // It never answers the handshake.
+  const server = createServer((socket) =>
+    socket.on('error', () => undefined).on('data', () => closing.abort()),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  subscribe('net.client.socket', keep);
+  onTestFinished(() => {
+    unsubscribe('net.client.socket', keep);
+    server.close();
+  });
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const result = await postWebhook(url, {
+    headers: {},
+    body: '{}',
+    timeoutMs: 60_000,
+    signal: closing.signal,
+  });
+  expect([result.status, sockets.map(({ destroyed }) => destroyed)]).toEqual([0, [true]]);
+});
+
+it.each([
+  ['garbage', '\0\r\n\r\n', 0],
+  ['another protocol', 'HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n', 0],
+  ['a body that never ends', 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n', 200],
+])('an attempt ends where the receiver answers with %s', async (_, answer, status) => {
+  const server = createServer((socket) =>
+    socket
+      .on('error', () => undefined)
+      .resume()
+      .write(answer),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { signal } = new AbortController();
+  expect(await postWebhook(url, { headers: {}, body: '{}', timeoutMs: 600_000, signal })).toMatchObject({
+    status,
+  });
+});

@@ -1,0 +1,28 @@
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
+import { ShardReplySchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
+import { replies } from './message-samples.ts';
+
+describe('a reply', () => {
+  it('is the same after encoding and decoding', () => {
+    fc.assert(
+      fc.property(replies, (reply) => {
+        const bytes = toBinary(ShardReplySchema, toReplyMessage(reply));
+        expect(readReply(fromBinary(ShardReplySchema, bytes))).toEqual(reply);
+      }),
+    );
+  });
+
+  it('is a denial if a later version denies for a reason that is not known here', () => {
+    const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
+    const read = readReply(create(ShardReplySchema, { answers }));
+    expect(read.answers).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
+  });
+
+  it('that gives less than nothing is rejected', () => {
+    const message = create(ShardReplySchema, { shares: [{ bucket: 1n, number: 1n, share: -1n }] });
+    expect(() => readReply(message)).toThrow(/^shares.share /);
+  });
+});

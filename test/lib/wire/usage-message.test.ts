@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest';
+import { HOUR_MS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { atOnce } from '../../../lib/runtime/slices.ts';
+import { readUsage, toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
+import { START_MS, sumOf } from '../../operator/history/sample-sums.ts';
+import { answerOf, BY_TEAM, floodOfTags, sorted } from '../history/sums.ts';
+
+const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
+const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
+  atOnce(toUsageMessageInSteps(...given));
+const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
+
+describe('a report of usage', () => {
+  it('has the rows of the contract, to which later versions may add', () => {
+    const sum = {
+      hourMs: 5 * HOUR_MS,
+      namespace: 'unknown',
+      agent: 'agent',
+      user: 'user',
+      session: 'session',
+      tool: 'tool',
+      model: 'model',
+      upstream: 'upstream',
+      labels: '',
+      claims: '',
+      tags: '',
+      calls: 1,
+      held: 2,
+      denied: 3,
+      askedTools: 4,
+      inputTokens: 5,
+      outputTokens: 6,
+      spendMicros: 7,
+      guessedMicros: 3,
+    };
+    expect(read([[...ROW, '', '', '', 'later']])).toEqual([sum]);
+    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
+  });
+
+  it('of an earlier sidecar has no guessed spend', () => {
+    expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
+  });
+
+  it('fits a message with all its amounts, after a month of the longest names', () => {
+    const long = (at: number): string => String(at).padStart(256, '語');
+    const sums = Array.from({ length: 3_000 }, (_, at) =>
+      sumOf({ hourMs: START_MS - (at % 744) * HOUR_MS, agent: long(at).slice(-100), session: long(at) }),
+    );
+    expect(sumAmounts(readUsage(toUsageMessage(1, sums, START_MS)).sums)).toEqual(sumAmounts(sums));
+  });
+
+  it('keeps the spend of each team under a flood of tags', () => {
+    const flood = floodOfTags(5_000, START_MS);
+    const { sums } = readUsage(toUsageMessage(1, flood, START_MS));
+    expect(sorted(answerOf(sums, BY_TEAM))).toEqual(sorted(answerOf(flood, BY_TEAM)));
+  });
+
+  it('keeps its amounts, but no custom value that is invalid or in the wrong column', () => {
+    const row = [...ROW, '{"label:b":"1","tag:x":"2","label:a":"3","label:c":"\\n"}', '{"claim:', 7];
+    expect(read([row])).toMatchObject([
+      { labels: '{"label:a":"3","label:b":"1"}', claims: '', tags: '', calls: 1 },
+    ]);
+  });
+
+  it('has names that can be printed', () => {
+    expect(read([ROW.with(1, 'a\n\u001b[2Jb').with(2, '')])).toMatchObject([
+      { agent: 'a[2Jb', user: 'unknown' },
+    ]);
+  });
+
+  it.each([
+    [{}, 'usage.sums is no list'],
+    [[null], 'the hour is no whole number'],
+    [[ROW.with(1, 1)], 'agent is no text'],
+    [[ROW.with(13, -1)], 'spendMicros is no whole number'],
+    [[ROW.slice(0, -2)], 'spendMicros is no whole number'],
+    [[ROW.with(14, -1)], 'guessedMicros is no whole number'],
+    [[ROW.with(7, '1')], 'calls is no whole number'],
+    [Array(1_001).fill(ROW), 'send at most 1000'],
+    [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],
+  ])('is rejected with its wrong field (%#)', (rows, problem) => {
+    expect(() => read(rows)).toThrow(problem);
+  });
+});

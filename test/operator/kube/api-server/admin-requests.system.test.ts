@@ -1,0 +1,351 @@
+// `kubectl flyball` for users who may not forward a port: a real API server, with the roles and the webhook of the chart.
+
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { Agent } from 'undici';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
+import { ROUTES } from '../../../../lib/admin/admin.ts';
+import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { EtcdApprovalStore } from '../../../../operator/approvals/etcd-approval-store.ts';
+import { ADMIN_REQUEST } from '../../../../operator/kube/admin/admin-request.ts';
+import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts';
+import { startOperator } from '../../../../operator/kube/start-operator.ts';
+import { createEtcdStore } from '../../../../operator/store/etcd-store.ts';
+import { type Authority, createAuthority } from '../../../certificate.ts';
+import { find, render } from '../../../chart/chart.ts';
+import { type Finished, startFlyball } from '../../../cli/flyball.ts';
+import { createKubectl } from '../../../cli/kubectl.ts';
+import { actionOf } from '../../../core/stops/actions.ts';
+import { createFolder, type Folder } from '../../../folder.ts';
+import { until } from '../../../sidecar/until.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { injectionSettings } from '../../inject/settings.ts';
+import { type Etcd, freePorts, startEtcd } from '../../store/etcd.ts';
+import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
+import { openClient } from './operator-client.ts';
+
+const PLUGIN = fileURLToPath(new URL('../../../../bin/kubectl-flyball', import.meta.url));
+const HOST = '127.0.0.1';
+const RBAC = 'rbac.authorization.k8s.io';
+const REQUESTS = '/apis/flyball.dev/v1alpha1/adminrequests';
+const VALIDATING = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
+const OF_CHART = /^(?:CustomResourceDefinition|ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/;
+
+const objectOf = (kind: string, name: string, namespace?: string, fields = {}): object => ({
+  apiVersion: kind.endsWith('Binding') ? `${RBAC}/v1` : 'v1',
+  kind,
+  metadata: { name, namespace },
+  ...fields,
+});
+
+const bound = (role: string, namespace: string | undefined, ...subjects: readonly object[]): object =>
+  objectOf(namespace ? 'RoleBinding' : 'ClusterRoleBinding', role, namespace, {
+    subjects,
+    roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: role },
+  });
+
+const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
+
+/** `root` has cluster-wide rights on policies, and none on pods. */
+const USERS = [
+  ...['viewer', 'lead', 'root', 'nobody'].map((name) => objectOf('ServiceAccount', name, 'team-a')),
+  objectOf('Pod', 'agent', 'team-a', {
+    spec: { serviceAccountName: 'lead', containers: [{ name: 'agent', image: 'agent' }] },
+  }),
+  bound('limits-edit', undefined, account('root')),
+  bound('limits-view', 'team-a', account('viewer')),
+  bound('limits-edit', 'team-a', account('lead'), { kind: 'User', name: 'maria' }),
+];
+
+let authority: Authority;
+let server: ApiServer;
+let etcd: Etcd;
+let folder: Folder;
+let forwarding: Folder;
+let operator: Awaited<ReturnType<typeof startOperator>>;
+let webhookUrl: string;
+
+async function tokenOf(name: string, spec = {}, namespace = 'team-a'): Promise<string> {
+  const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${name}/token`;
+  return String(mapOf((await server.call({ method: 'POST', path, body: { spec } })).body.status).token);
+}
+
+/** Writes a kubeconfig for each user. */
+async function signIn(): Promise<void> {
+  const { certFile, keyFile } = await authority.issue('maria');
+  const apiVersion = 'client.authentication.k8s.io/v1';
+  const credential = { apiVersion, kind: 'ExecCredential', status: { token: await tokenOf('lead') } };
+  const users = {
+    certificate: { 'client-certificate': certFile, 'client-key': keyFile },
+    exec: {
+      exec: { apiVersion, command: 'echo', args: [JSON.stringify(credential)], interactiveMode: 'Never' },
+    },
+    token: { token: await tokenOf('lead') },
+    pod: {
+      token: await tokenOf('lead', { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: 'agent' } }),
+    },
+    viewer: { token: await tokenOf('viewer') },
+    root: { token: await tokenOf('root') },
+    nobody: { token: await tokenOf('nobody') },
+  };
+  const config = JSON.parse(readFileSync(server.kubeconfig, 'utf8'));
+  config.contexts[0].context.namespace = 'team-a';
+  for (const [name, user] of Object.entries(users))
+    folder.write(name, JSON.stringify({ ...config, users: [{ name: 'admin', user }] }));
+}
+
+/** Runs the plugin with the kubeconfig of this user, or through a forwarded port. */
+function plugin(user: string, words: string): Promise<Finished> {
+  const PATH = `${user === 'forwarding' ? forwarding.path : findPrograms()}:${process.env.PATH}`;
+  const env = { PATH, KUBECONFIG: folder.pathOf(user), KUBECACHEDIR: folder.pathOf('cache') };
+  return startFlyball(words.split(' '), { file: PLUGIN, env }).finished;
+}
+
+/** The output of a command that must succeed. */
+async function outputOf(user: string, words: string): Promise<string> {
+  const { code, out, err } = await plugin(user, words);
+  expect(code, err).toBe(0);
+  return out + err;
+}
+
+async function expectRefusal(user: string, words: string, message: string): Promise<void> {
+  expect(await plugin(user, words)).toEqual({ code: 125, out: '', err: expect.stringContaining(message) });
+}
+
+/** Resolves to `REASON: MESSAGE` of the events of a namespace, once they have this text. */
+function untilEvent(namespace: string, text: string): Promise<string> {
+  const read = async (): Promise<string> => {
+    const { body } = await server.call({ method: 'GET', path: `/api/v1/namespaces/${namespace}/events` });
+    return listOf(body.items)
+      .map(mapOf)
+      .map(({ reason, message }) => `${reason}: ${message}`)
+      .join('\n');
+  };
+  return until(read, (events) => events.includes(text));
+}
+
+const requestOf = (name: string, path = '/v1/stops') => ({
+  ...ADMIN_REQUEST,
+  metadata: { name },
+  spec: { path },
+});
+
+beforeAll(async () => {
+  authority = await createAuthority();
+  [server, etcd] = await Promise.all([startApiServer(['--client-ca-file', authority.certFile]), startEtcd()]);
+  const [webhook = 0, health = 0] = await freePorts(2);
+  const chart = render('etcd.endpoints[0]=https://etcd.example');
+  const validating = find(chart, 'ValidatingWebhookConfiguration', 'limits');
+  webhookUrl = `https://${HOST}:${webhook}${validating.webhooks[0].clientConfig.service.path}`;
+  const webhooks = {
+    ...validating,
+    webhooks: [{ ...validating.webhooks[0], clientConfig: { url: webhookUrl } }],
+  };
+  const items = [
+    ...['governance', 'team-a', 'team-b'].map((name) => objectOf('Namespace', name)),
+    ...chart.filter(({ kind }) => OF_CHART.test(kind)),
+    ...USERS,
+    webhooks,
+  ];
+  folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
+  server.kubectl('create', '-f', folder.pathOf('all.json'));
+  server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
+  // The API server takes a moment to heed bindings, and learns of them in their order.
+  const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
+  const spec = { user: 'maria', resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
+  await until(
+    () =>
+      server.call({
+        method: 'POST',
+        path: '/apis/authorization.k8s.io/v1/subjectaccessreviews',
+        body: { spec },
+      }),
+    ({ body }) => mapOf(body.status).allowed === true,
+  );
+  folder.write('operator-token', await tokenOf('limits', {}, 'governance'));
+  const at = (port: number) => ({ host: HOST, port });
+  operator = await startOperator({
+    settings: {
+      name: 'operator-1',
+      namespace: 'governance',
+      service: 'limits',
+      ownEtcd: undefined,
+      listen: at(0),
+      advertise: at(0),
+      health: at(health),
+      webhook: at(webhook),
+      kubeApi: new URL(server.url),
+      kubeCa: server.caFile,
+      kubeToken: folder.pathOf('operator-token'),
+    },
+    injection: injectionSettings(),
+    etcd: { urls: [etcd.url] },
+    log: SILENT,
+  });
+  forwarding = createKubectl(health);
+  await signIn();
+  await until(async () => (await fetch(`http://${HOST}:${health}/readyz`)).ok, Boolean);
+  const body = requestOf(`stops-${'0'.repeat(32)}`);
+  await until(
+    () => server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body }),
+    ({ status }) => status === 201,
+  );
+  await outputOf('forwarding', 'stop --agent agent-of-b -n team-b');
+}, 240_000);
+afterAll(async () => {
+  await operator?.close();
+  await Promise.all([server?.stop(), etcd?.stop()]);
+  for (const each of [authority, folder, forwarding]) each?.remove();
+});
+
+describe('the admin of a namespace', () => {
+  it.each([
+    ['token', 'system:serviceaccount:team-a:lead'],
+    ['exec', 'system:serviceaccount:team-a:lead'],
+    ['certificate', 'maria'],
+  ])('stops and resumes an agent after signing in by %s, and both are events', async (user, name) => {
+    await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
+    expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('is lifted');
+    const target = `namespace team-a, agent ${user}, user (hidden)`;
+    await untilEvent('team-a', `Stopped: ${name} stopped ${target}: loops`);
+    await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
+  });
+
+  it('stops and resumes a key in its own namespace, and events do not show a claim', async () => {
+    await outputOf('certificate', 'stop --key label:team=research');
+    await outputOf('certificate', 'stop --key claim:email=ann@example.com');
+    for (const key of ['label:team=research', 'claim:email=ann@example.com'])
+      expect(await outputOf('certificate', `resume --key ${key}`)).toContain('is lifted');
+    await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key label:team=research');
+    await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key (hidden)');
+  });
+
+  it('neither sees nor changes another namespace', async () => {
+    const refusal = 'maria may not list ratelimitpolicies in the namespace "team-b"';
+    for (const words of ['stops', 'usage', 'agents', 'resume --agent agent-of-b'])
+      await expectRefusal('certificate', `${words} -n team-b`, refusal);
+    await expectRefusal('certificate', 'stop --everything', 'may not act on what concerns all namespaces');
+    expect(await outputOf('certificate', 'stops -A --history')).not.toContain('team-b');
+    expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
+  });
+
+  it.each(['root', 'forwarding'])('cannot lift or shorten the stop of %s, who can', async (user) => {
+    const target = `--agent of-${user} -n team-a`;
+    await outputOf(user, `stop ${target}`);
+    await expectRefusal('certificate', `resume ${target}`, 'Only cluster-wide rights lift');
+    await expectRefusal('certificate', `stop ${target} --for 1s`, 'Only cluster-wide rights lift');
+    expect(await outputOf(user, `resume ${target}`)).toContain('is lifted');
+  });
+
+  it('answers the approval requests of its namespace, unless somebody else has', async () => {
+    const clock = createClock();
+    const store = createEtcdStore({ address: { urls: [etcd.url] }, clock });
+    const keeper = new ApprovalKeeper({
+      store: new EtcdApprovalStore(store),
+      clock,
+      budgets: { act: () => ({ outcome: 'unknown' }) },
+      answered: () => undefined,
+    });
+    const ask = async (namespace: string, digest: string): Promise<string> => {
+      const question = {
+        namespace,
+        digest,
+        agent: 'coder',
+        user: '',
+        policy: '/p',
+        what: 'pay',
+        shown: 'secret',
+      };
+      return (await keeper.consult(question, 'claim')).id;
+    };
+    const [own, denied, other] = [
+      await ask('team-a', '1'),
+      await ask('team-a', '2'),
+      await ask('team-b', '3'),
+    ];
+    await store.close();
+    for (const [user, words] of [
+      ['certificate', 'approvals'],
+      ['forwarding', 'approvals -n team-a'],
+    ] as const)
+      expect((await outputOf(user, words)).match(/^\w{10}\b/gm)).toEqual([own, denied]);
+    expect(await plugin('certificate', `approve ${other}`)).toMatchObject({ code: 1 });
+    await outputOf('forwarding', `deny ${denied}`);
+    await expectRefusal('certificate', `approve ${denied}`, 'ann has answered first');
+    await outputOf('certificate', `approve ${own} -n team-a`);
+    await untilEvent('team-a', `ApprovalDenied: ann denied request ${denied}`);
+    const events = await untilEvent(
+      'team-a',
+      `ApprovalGranted: maria approved request ${own} of agent coder`,
+    );
+    expect(events).not.toMatch(/secret|team-b/);
+  });
+
+  it('tops up a budget of its namespace, which is an event', async () => {
+    const limits = [{ name: 'all', unit: 'USD', per: [], budget: { limit: 5, period: 'Total' } }];
+    const body = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'team' } };
+    const path = '/apis/flyball.dev/v1alpha1/namespaces/team-a/ratelimitpolicies';
+    await server.call({ method: 'POST', path, body: { ...body, spec: { limits } } });
+    await until(
+      () => plugin('certificate', 'budget add team/all 2.50 --id once'),
+      ({ code }) => code === 0,
+    );
+    await untilEvent('team-a', 'BudgetToppedUp: maria added $2.50 to team-a/team/all');
+  });
+});
+
+describe('an admin request', () => {
+  it.each([
+    ['viewer', 'You may not act in this namespace'],
+    ['nobody', 'may not list ratelimitpolicies'],
+    ['pod', 'the token of a pod cannot'],
+  ])('of %s stops nothing', (user, message) => expectRefusal(user, 'stop --agent coder', message));
+
+  it('does nothing if another client than the API server names its user, or if it is a dry run', async () => {
+    const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
+    const { caBundle } = mapOf(mapOf(listOf(configuration.webhooks)[0]).clientConfig);
+    const client = new Agent({ connect: { ca: Buffer.from(String(caBundle), 'base64') } });
+    const path = ROUTES.stop.toPath(actionOf({ namespace: 'team-b', agent: 'unproven' }));
+    const review = async (metadata: object): Promise<unknown> => {
+      const userInfo = { username: 'admin', groups: ['system:masters'] };
+      const request = { uid: '1', userInfo, object: { ...requestOf('', path), metadata } };
+      const { origin, pathname } = new URL(webhookUrl);
+      const sent = { origin, path: pathname, method: 'POST', body: JSON.stringify({ request }) };
+      return mapOf(mapOf(await (await client.request(sent)).body.json()).response).allowed;
+    };
+    const name = `stops-${'1'.repeat(32)}`;
+    await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body: requestOf(name, path) });
+    // Before the object is stored its uid is unknown, and afterwards it is too late.
+    expect(await review({ name, uid: 'guessed' })).toBe(true);
+    const { body: stored } = await server.call({ method: 'POST', path: REQUESTS, body: requestOf(name) });
+    expect(await review(mapOf(stored.metadata))).toBe(false);
+    await client.close();
+    await until(
+      () => server.call({ method: 'GET', path: `${REQUESTS}/${name}` }),
+      ({ body }) => body.status !== undefined,
+    );
+    expect(await outputOf('root', 'stops --history')).not.toContain('unproven');
+  });
+
+  it('is rejected with a finalizer, which would keep it for ever and block an uninstall', async () => {
+    const request = requestOf(`stops-${'2'.repeat(32)}`);
+    const body = { ...request, metadata: { ...request.metadata, finalizers: ['example.com/keep'] } };
+    const reply = await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body });
+    expect(reply.body.message).toContain('no finalizers');
+  });
+
+  it('cannot be listed by users, and is deleted after a minute', async () => {
+    expect(() => server.kubectl('get', 'adminrequests', '--as', 'maria')).toThrow('cannot list');
+    const { client, close } = await openClient(server);
+    const sweepIn = async (laterMs: number): Promise<string> => {
+      const clock = { ...createClock(), wallMs: () => Date.now() + laterMs };
+      await new AdminRequests({ client, clock, log: SILENT, namespaces: () => [] }).sweep();
+      return server.kubectl('get', 'adminrequests', '-o', 'name', '--ignore-not-found');
+    };
+    expect(await sweepIn(0)).not.toBe('');
+    expect(await sweepIn(61_000)).toBe('');
+    await close();
+  });
+});

@@ -1,0 +1,242 @@
+// Policies on a real API server: what it finds in them by itself, and what it says when it asks an operator.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { isMap, mapOf } from '../../../../core/common/plain-value.ts';
+import { parsePolicy } from '../../../../core/policy/parse.ts';
+import type { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
+import { BAD_POLICIES } from '../../../core/policy/bad-policies.ts';
+import { toJson } from '../../../core/policy/mutated-policies.ts';
+import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../../../core/policy/policies.ts';
+import { writtenPolicies } from '../../../core/policy/written-policies.ts';
+import { until } from '../../../sidecar/until.ts';
+import { type ApiAnswer, type ApiServer, startApiServer } from './api-server.ts';
+import { startWebhook } from './webhooks.ts';
+
+const EXAMPLES = new URL('../../../../examples/policies/', import.meta.url);
+const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
+const POLICIES = '/apis/flyball.dev/v1alpha1/namespaces/agents/ratelimitpolicies';
+
+/** The collection that a document belongs to. */
+function pathOf(document: unknown): string {
+  const isCluster = mapOf(document).kind === 'ClusterRateLimitPolicy';
+  return `/apis/flyball.dev/v1alpha1/${isCluster ? 'clusterratelimitpolicies' : 'namespaces/agents/ratelimitpolicies'}`;
+}
+
+/** A random policy in the only namespace that there is. */
+function inAgents(document: unknown): unknown {
+  if (!isMap(document) || !isMap(document.metadata) || document.kind !== 'RateLimitPolicy') return document;
+  return { ...document, metadata: { ...document.metadata, namespace: 'agents' } };
+}
+
+/** With the labels of selectors in the order of an API server. */
+function sortLabels(document: unknown): unknown {
+  const sort = (map: object): object =>
+    Object.fromEntries(Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1)));
+  return JSON.parse(JSON.stringify(document, (key, value) => (key === 'matchLabels' ? sort(value) : value)));
+}
+
+/** A spec that the schema takes and the parser rejects. */
+const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
+
+describe('an API server', () => {
+  let server: ApiServer;
+  let webhook: AdmissionServer | undefined;
+
+  /** What the server would store, or why it rejects. */
+  const submit = (document: unknown): Promise<ApiAnswer> =>
+    server.call({
+      method: 'POST',
+      path: `${pathOf(document)}?dryRun=All&fieldValidation=Strict`,
+      body: document,
+    });
+
+  beforeAll(async () => {
+    server = await startApiServer();
+    server.kubectl('apply', '--server-side', '-f', CRDS);
+    server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
+    server.kubectl('create', 'namespace', 'agents');
+  });
+  afterAll(async () => {
+    await server?.stop();
+    await webhook?.close(0);
+  });
+
+  it.each<[string, unknown, string]>([
+    ['a pattern', withLimit({ name: 'Calls' }), 'spec.limits[0].name in body should match'],
+    ['a range', withLimit({ warnAt: [0] }), 'spec.limits[0].warnAt[0] in body should be greater than'],
+    ['a choice of fields', withLimit({ max: 1 }), 'must validate one and only one schema (oneOf)'],
+    ['a unit', withLimit({ rates: undefined, max: 1 }), 'max goes with unit Concurrency'],
+    ['a wait', withLimit({ onLimit: { action: 'Deny', maxWait: '1s' } }), 'maxWait goes with action Hold'],
+    [
+      'a period',
+      withLimit({ rates: undefined, budget: { limit: 5, period: 'Total', timeZone: 'UTC' } }),
+      'timeZone has no effect with period Total',
+    ],
+    [
+      'a selector',
+      withSpec({ selector: { matchExpressions: [{ key: 'app', operator: 'In', values: [] }] } }),
+      'values go with operators In and NotIn',
+    ],
+    ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
+    ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
+    ['a custom part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
+  ])('checks %s by itself', async (_what, document, words) => {
+    const { status, body } = await submit(document);
+    expect({ status, message: body.message }).toEqual({
+      status: 422,
+      message: expect.stringContaining(words),
+    });
+  });
+
+  it.each([
+    ['None', 201],
+    ['Off', 201],
+    [false, 201],
+    [true, 422],
+    ['Stop', 422],
+  ])('answers the anomaly action %j with %i', async (action, status) => {
+    expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
+  });
+
+  it('stores any other policy while no operator answers', async () => {
+    expect(await submit(withTop({ spec: WRONG }))).toMatchObject({ status: 201 });
+  });
+
+  describe('with an operator', () => {
+    beforeAll(async () => {
+      const stored = withTop({ metadata: { name: 'wrong' }, spec: WRONG });
+      await server.call({ method: 'POST', path: POLICIES, body: stored });
+      webhook = await startWebhook(server);
+      await until(
+        () => submit(stored),
+        ({ status }) => status !== 201,
+      );
+    });
+
+    it('denies what the parser rejects, in its words', async () => {
+      // Empty fields it drops, and unknown ones it rejects, before it asks.
+      const rows = BAD_POLICIES.filter(
+        ([, document, path]) => path.startsWith('spec') && !JSON.stringify(document).includes(':null'),
+      );
+      const answers = await Promise.all(rows.map(([, document]) => submit(document)));
+      for (const [at, [rule, document]] of rows.entries()) {
+        const said = String(answers[at]?.body.message);
+        if (said.includes('strict decoding error: unknown field')) continue;
+        for (const { path, message } of problemsOf(parsePolicy(document))) {
+          expect(said, rule).toContain(path);
+          expect(said, rule).toContain(message);
+        }
+      }
+    });
+
+    it('lets a wrong policy that is stored be labelled, mended and deleted', async () => {
+      const path = `${POLICIES}/wrong`;
+      const patch = (body: object) =>
+        server.call({ method: 'PATCH', path, body, contentType: 'application/merge-patch+json' });
+      expect(await patch({ metadata: { labels: { team: 'a' } } })).toMatchObject({ status: 200 });
+      expect(await patch({ spec: { mode: 'Shadow' } })).toMatchObject({ status: 400 });
+      expect(await patch({ spec: withSpec({}).spec })).toMatchObject({ status: 200 });
+      expect(await server.call({ method: 'DELETE', path })).toMatchObject({ status: 200 });
+    });
+
+    it('passes on the warnings of the parser, and cuts none', async () => {
+      const limits = Array.from({ length: 32 }, (_, n) => writtenLimit({ name: `n${n}`, per: ['user'] }));
+      const { status, warnings } = await submit(withSpec({ limits }));
+      expect(status).toBe(201);
+      expect(warnings).toMatch(
+        /spec\.limits\[0\]\.per counts each user apart.* more: flyball check shows them"$/,
+      );
+    });
+
+    it.each(
+      readdirSync(EXAMPLES),
+    )('takes examples/policies/%s, and the parser what comes back', async (file) => {
+      for (const document of parseAllDocuments(readFileSync(new URL(file, EXAMPLES), 'utf8'))) {
+        const body: unknown = document.toJS();
+        const { status, body: stored } = await server.call({
+          method: 'PATCH',
+          path: `${pathOf(body)}/${mapOf(mapOf(body).metadata).name}?fieldManager=test&fieldValidation=Strict`,
+          body,
+          contentType: 'application/apply-patch+yaml',
+        });
+        expect({ status, stored }).toMatchObject({
+          status: 201,
+          stored: { metadata: { managedFields: [{}] } },
+        });
+        expect(parsePolicy(stored)).toMatchObject({ ...parsePolicy(body), kind: 'valid', policy: {} });
+      }
+    });
+
+    it('takes every valid policy, and changes nothing of what it means', async () => {
+      await fc.assert(
+        fc.asyncProperty(writtenPolicies, async ({ raw }) => {
+          const document = inAgents(toJson(raw));
+          const { status, body } = await submit(document);
+          expect({ status, message: body.message }).toEqual({ status: 201 });
+          expect(parsePolicy(body)).toEqual(parsePolicy(sortLabels(document)));
+        }),
+        { numRuns: 100, endOnFailure: true },
+      );
+    });
+
+    it('takes the largest policy: its rules cost less than it spends on one', async () => {
+      const globs = Array.from({ length: 32 }, (_, n) => `${n}${'x'.repeat(126)}`);
+      const rates = [1, 2, 3, 4].map((n) => ({ limit: '100k', window: `${n}h`, burst: '50k', strict: true }));
+      const limits = Array.from({ length: 32 }, (_, n) =>
+        writtenLimit({ name: `n${n}`, match: { tools: globs, upstreams: globs }, rates, warnAt: [1, 2, 3] }),
+      );
+      const { status, body } = await submit(
+        withSpec({ limits, restrictedTools: globs, allowedTools: globs }),
+      );
+      expect({ status, message: body.message }).toEqual({ status: 201 });
+    });
+
+    it('takes the most overrides, each with the longest key', async () => {
+      const per = Array.from({ length: 8 }, (_, n) => `label:${n}${'x'.repeat(62)}`);
+      const key = Object.fromEntries(per.map((part) => [part, 'a']));
+      const overrides = Array.from({ length: 32 }, (_, limit) => ({ key, limit }));
+      const limits = Array.from({ length: 32 }, (_, n) => writtenLimit({ name: `n${n}`, per, overrides }));
+      const { status, body } = await submit(withSpec({ limits }));
+      expect({ status, message: body.message }).toEqual({ status: 201 });
+    });
+
+    it('explains the fields of policies, and shows in a list whether a policy is enforced', async () => {
+      expect(server.kubectl('explain', 'frlp.spec.limits.rates.window')).toContain('from 1s to 744h');
+      const metadata = { name: 'shown', namespace: 'agents' };
+      const document = withTop({ metadata });
+      await server.call({ method: 'POST', path: pathOf(document), body: document });
+      const lastTransitionTime = '2026-01-02T03:04:05Z';
+      const condition = {
+        type: 'Enforced',
+        status: 'True',
+        reason: 'AllSidecars',
+        message: '',
+        lastTransitionTime,
+      };
+      const { status, body } = await server.call({
+        method: 'PATCH',
+        path: `${pathOf(document)}/shown/status?fieldManager=test&fieldValidation=Strict`,
+        contentType: 'application/apply-patch+yaml',
+        body: {
+          apiVersion: 'flyball.dev/v1alpha1',
+          kind: 'RateLimitPolicy',
+          metadata,
+          status: {
+            observedGeneration: 1,
+            revision: 7,
+            targets: { pods: 3, injected: 3, enforcing: 3 },
+            conditions: [condition],
+          },
+        },
+      });
+      expect(status).toBe(200);
+      expect(parsePolicy(body).kind).toBe('valid');
+      const [, row = ''] = server.kubectl('get', 'frlp', '--namespace', 'agents', 'shown').split('\n');
+      expect(row.split(/\s+/).slice(0, 4)).toEqual(['shown', 'Enforce', 'True', '3']);
+    });
+  });
+});

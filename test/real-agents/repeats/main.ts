@@ -1,0 +1,35 @@
+// `make repeats`: how much of real agents' requests the sidecar recognizes, and so does not read again.
+
+import { networkInterfaces } from 'node:os';
+import { atOnce } from '../../../lib/runtime/slices.ts';
+import { runsOf, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
+import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
+import { AGENTS, record } from './record.ts';
+
+if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
+  console.error(
+    'These programs must reach nobody: start them with `make repeats`, where there is loopback alone.',
+  );
+  process.exit(2);
+}
+
+const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
+
+const rows = [];
+for (const agent of AGENTS) {
+  const bodies = await record(agent);
+  const known = new KnownRuns();
+  for (const body of bodies) atOnce(scanOf(body, () => known.within(agent.name)));
+  const foundBytes = bodies.flatMap(runsOf).reduce((sum, { run }) => sum + run.bytes, 0);
+  const sizes = bodies.map(({ length }) => length);
+  const bytes = sizes.reduce((sum, size) => sum + size, 0);
+  const largest = Math.max(...sizes);
+  rows.push({
+    agent: agent.name,
+    requests: bodies.length,
+    'largest, KB': Math.round(largest / 1_000),
+    recognized: percent(foundBytes / bytes),
+    'if each byte were read once': percent(1 - largest / bytes),
+  });
+}
+console.table(rows);

@@ -1,0 +1,117 @@
+// The whole way: agents call the mock provider through `flyball serve`, and a person looks at its page and acts with the terminal's code.
+
+import type { Page } from 'playwright-core';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Totals } from '../../../examples/provider/meter.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { agentUrl } from '../../../lib/agent-env/base-urls.ts';
+import { startOnTerminal } from '../../cli/flyball.ts';
+import { createFolder } from '../../folder.ts';
+import { middayZone } from '../../midday-zone.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { openTab, startChromium } from './chromium.ts';
+import { CANARY } from './scenes.ts';
+import { shows } from './screen.ts';
+
+const POLICY = policyOf(['{name: calls, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}']);
+
+/** Their tokens cost whole millionths of a dollar, so that no rounding parts the two books. */
+const MODELS = { coder: 'claude-haiku-4-5', writer: 'claude-sonnet-4-5' } as const;
+type Agent = keyof typeof MODELS;
+
+async function startAll() {
+  const [provider, browser] = await Promise.all([createProvider(), startChromium()]);
+  const folder = createFolder({ 'policy.yaml': POLICY });
+  const ports = ['--port', '0', '--health-port', '0', '--page-port', '0'];
+  const serve = startOnTerminal(['serve', ...ports, '--policies', folder.pathOf('policy.yaml')], {
+    ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
+  });
+  onTestFinished(async () => {
+    serve.process.kill('SIGTERM');
+    await Promise.all([serve.finished, browser.close(), provider.close()]);
+    folder.remove();
+  });
+  const screen = await serve.printed('Point an agent');
+  const printed = (pattern: RegExp): string => pattern.exec(screen)?.[1] ?? '';
+  const call = async (agent: Agent): Promise<number> => {
+    const response = await fetch(`${agentUrl(printed(/listening on (\S+),/), agent)}/anthropic/v1/messages`, {
+      method: 'POST',
+      headers: {
+        'content-type': 'application/json',
+        'x-api-key': `${CANARY}-${agent}`,
+        'anthropic-version': '2023-06-01',
+      },
+      body: JSON.stringify({
+        model: MODELS[agent],
+        max_tokens: 50,
+        messages: [{ role: 'user', content: `Say ${CANARY}` }],
+      }),
+    });
+    await response.text();
+    return response.status;
+  };
+  return {
+    ...(await openTab(browser, { timezoneId: middayZone() })),
+    meter: provider.meter,
+    call,
+    url: printed(/The page is at (\S+)/),
+    code: printed(/the code (\w{5}-\w{5})/),
+  };
+}
+
+/** Today, 7 days and the month in millionths, which the pointer shows, and the calls. */
+async function figuresOf(page: Page, name: string): Promise<number[]> {
+  const row = page.locator('.spend tbody tr', { hasText: name }).first();
+  const titles = await Promise.all(
+    (await row.locator('td [title]').all()).map((each) => each.getAttribute('title')),
+  );
+  const calls = await row.locator('td.num').nth(3).innerText();
+  return [...titles.map((title) => Math.round(1e6 * Number(title?.slice(1)))), Number(calls)];
+}
+
+it('the figures on the screen are those of the provider, and the code of the terminal allows more and stops', async () => {
+  const { page, requests, errors, meter, call, url, code } = await startAll();
+  const statuses: number[] = [];
+  for (const agent of ['coder', 'coder', 'writer', 'writer', 'writer', 'writer'] as const)
+    statuses.push(await call(agent));
+  expect(statuses).toEqual([200, 200, 200, 200, 200, 429]);
+  const agrees = (name: string, { costMicros, calls }: Totals) =>
+    until(
+      () => figuresOf(page, name),
+      (shown) => shown.join() === [costMicros, costMicros, costMicros, calls].join(),
+    );
+
+  await page.goto(url);
+  await shows(page.locator('h1'), /^1 agent is blocked\. Today cost \$0\.00\d*[1-9] so far\.$/);
+  for (const agent of ['coder', 'writer'])
+    await agrees(agent, meter.total({ account: `${CANARY}-${agent}` }));
+  for (const by of ['Agent', 'Model', 'User', 'Session', 'Tool']) {
+    await page.getByLabel('Group by').getByRole('button', { name: by }).click();
+    await shows(page.locator('.spend thead th'), by);
+    // The first row is the sum, or the only one.
+    await agrees('', meter.total());
+  }
+
+  const confirm = async (message: string): Promise<void> => {
+    await page.getByLabel('Code that the terminal').pressSequentially(`${code}\n`);
+    await shows(page.getByRole('status'), message);
+  };
+  await page.getByRole('button', { name: 'Allow more… for writer' }).click();
+  await confirm('Allowed writer 1');
+  expect([await call('writer'), await call('writer')]).toEqual([200, 429]);
+
+  await page.goto(`${url}?agent=coder&agentNamespace=default`);
+  await page.getByRole('button', { name: 'Stop… coder' }).click();
+  await confirm('Stopped coder');
+  expect(await call('coder')).toBe(403);
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await confirm('Resumed coder');
+  expect(await call('coder')).toBe(200);
+
+  const reads = new Set(requests.map(String).filter((href) => /overview|rows|agents/.test(href)));
+  const bodies = await Promise.all([...reads].map(async (href) => (await fetch(href)).text()));
+  expect(bodies.join()).toContain(MODELS.coder);
+  expect(bodies.join()).not.toContain(CANARY);
+  expect([errors, requests.filter(({ href }) => !href.startsWith(url))]).toEqual([[], []]);
+});

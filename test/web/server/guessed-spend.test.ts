@@ -1,0 +1,25 @@
+// How much of each amount on the page comes from a guessed price.
+
+import { expect, it } from 'vitest';
+import type { AgentReply, RowsReply } from '../../../core/page/page-api.ts';
+import { NOW } from '../../core/page/samples.ts';
+import { DAY_MS } from '../../lib/history/sums.ts';
+import { startPage, sumOf } from './page-world.ts';
+
+it('guessed spend counts in the days, spans and rows in which it was made', async () => {
+  const guessedAt = (daysAgo: number, guessedMicros: number) =>
+    sumOf('coder', 5_000, NOW - daysAgo * DAY_MS, { model: 'new', guessedMicros });
+  const sums = [
+    sumOf('mailer', 9),
+    guessedAt(0, 1),
+    guessedAt(6, 20),
+    guessedAt(7, 300),
+    guessedAt(14, 4_000),
+  ];
+  const page = (await startPage({}, sums)).as('root');
+  const guessed = { today: 1, week: 21, month: 321 };
+  const { sum, rows } = await page.send<RowsReply>('rows?by=agent&order=-month');
+  expect([sum, ...rows].map((row) => row.guessed)).toEqual([guessed, guessed, undefined]);
+  expect((await page.overview()).month.guessedDays).toEqual([0, 0, 0, 0, 0, 0, 300, 20, 0, 0, 0, 0, 0, 1]);
+  expect((await page.send<AgentReply>('agents/coder?namespace=a')).models).toMatchObject([{ guessed: 1 }]);
+});

@@ -1,0 +1,80 @@
+// Answers approval requests from the page, one or all of a line. The first answer counts. Failures reject with a
+// Problem.
+
+import type { Approval } from '../../core/approvals/approval.ts';
+import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
+import { toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { requestsOf } from '../../core/page/blocked.ts';
+import { namespaceOfRequest } from '../../core/page/causes.ts';
+import type { ActionReply, AnswerRequest } from '../../core/page/page-api.ts';
+import { describeAmount } from '../../core/page/sentences.ts';
+import { reaches } from '../../core/page/viewer-context.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { checkRight } from '../../lib/admin/rights.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { type Acting, toLate } from './acting.ts';
+import { takeBack } from './budget-actions.ts';
+import { toUndoToken } from './undo-token.ts';
+
+/** An `amount` for several requests is divided equally. */
+export async function answer(
+  acting: Acting,
+  id: string,
+  { allow, amount }: AnswerRequest,
+): Promise<ActionReply> {
+  const { source, by } = acting;
+  const open = findRequests(acting, id, (await source.state()).approvals).filter(
+    ({ state }) => state === 'open',
+  );
+  if (open.length === 0)
+    throw toAnswered(acting, findRequests(acting, id, (await source.acts()).answers).at(-1));
+  for (const request of open) checkRight(acting.context.acts, namespaceOfRequest(request));
+  const outcomes: AnswerOutcome[] = [];
+  for (const { id, budget } of open) {
+    const each = amount && String(toAmountOf(budget?.unit ?? 'Requests', Math.floor(amount / open.length)));
+    outcomes.push(await source.answer({ id, isYes: allow, by, amount: each || undefined }, true));
+  }
+  return toReply(acting, outcomes, allow);
+}
+
+function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: boolean): ActionReply {
+  const done = outcomes.flatMap((each) => (each.outcome === 'done' ? [each.approval] : []));
+  const [first] = done;
+  if (first === undefined) throw toFailure(acting, outcomes[0]);
+  const others =
+    done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
+  const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
+  // No undo: a denied request cannot be reopened, and an approved tool call starts at once.
+  if (!allow || first.budget === undefined)
+    return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
+  const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
+  return {
+    message: `Allowed ${describeAmount(first.budget.unit, sum)} more for ${recipient}.${others}`,
+    undo: toUndoToken({ of: 'answers', ids: done.map((each) => each.id) }),
+  };
+}
+
+/** Takes back what is unspent of the amounts that these answers gave. */
+export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActionReply> {
+  const wanted = new Set(ids);
+  const gifts = (await acting.source.acts()).answers
+    .filter(({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace))
+    .flatMap((each) => toExtraAmount(each) ?? []);
+  return takeBack(acting, gifts);
+}
+
+function findRequests({ context }: Acting, id: string, all: readonly Approval[]): Approval[] {
+  return requestsOf(id, all, context).filter(({ namespace }) => reaches(context.shown, namespace));
+}
+
+function toFailure(acting: Acting, outcome: AnswerOutcome | undefined): Problem {
+  if (outcome?.outcome === 'invalid') return new Problem('INVALID', `"amount" ${outcome.problem}.`);
+  if (outcome?.outcome === 'failed')
+    return new Problem('UNAVAILABLE', `It is answered, but ${outcome.problem}.`);
+  return toAnswered(acting, outcome && 'approval' in outcome ? outcome.approval : undefined);
+}
+
+function toAnswered(acting: Acting, first: Approval | undefined): Problem {
+  if (first === undefined) return new Problem('NOT_FOUND', 'There is no such request: it may have ended.');
+  return toLate(acting, first.by, first.state === 'denied' ? 'denied it' : 'allowed it', first.answeredMs);
+}

@@ -1,0 +1,79 @@
+// Adds extra amounts to budgets from the page, and takes them back. Failures reject with a Problem.
+
+import { randomBytes } from 'node:crypto';
+import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budgets/budget-action.ts';
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { describeKey } from '../../core/page/activity.ts';
+import type { ActionReply } from '../../core/page/page-api.ts';
+import { describeAmount } from '../../core/page/sentences.ts';
+import type { ShownLimit } from '../../core/page/shown-limits.ts';
+import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
+import { checkRight } from '../../lib/admin/rights.ts';
+import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
+import type { Acting } from './acting.ts';
+import { toUndoToken } from './undo-token.ts';
+
+const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> = {
+  unknown: ['NOT_FOUND', 'This budget is not active any more.'],
+  forbidden: ['INVALID', 'Its limit is 0, which forbids every call: edit the policy.'],
+  'at-hub': ['INVALID', 'This budget is over all clusters: change it at the hub.'],
+  overflow: ['INVALID', 'This key shares its budget with others that found no room: edit the policy.'],
+  'too-large': ['INVALID', 'So much cannot be counted exactly: allow less.'],
+  expired: ['CONFLICT', 'The period of this budget has ended meanwhile.'],
+  'no-such-act': ['NOT_FOUND', 'That amount is not known in this period of the budget.'],
+  spent: ['CONFLICT', 'All of it is spent, held by open calls, or taken back already.'],
+  pending: [
+    'UNAVAILABLE',
+    'It is not saved yet, and may still happen: look at Activity before you repeat it.',
+  ],
+};
+
+/** An extra amount that was added, by the id of its action. */
+export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
+
+/** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */
+export async function allowMore(
+  acting: Acting,
+  limit: ShownLimit | undefined,
+  units: number,
+): Promise<ActionReply> {
+  if (limit === undefined) throw new Problem('NOT_FOUND', 'There is no such limit any more.');
+  const { policy, name, key, unit, period } = limit.row;
+  checkRight(acting.context.acts, namespaceOfPolicy(policy));
+  if (period === null)
+    throw new Problem('INVALID', 'Only a budget can be given more: for a rate, edit the policy.');
+  const { verifiedUser = '' } = limit.view;
+  const search = { limit: `${policy}/${name}`, key: { ...key, ...(verifiedUser && { user: verifiedUser }) } };
+  const [bucket, other] = (await acting.source.findBudgets(search)).buckets.filter(
+    (each) => each.key[1] === verifiedUser && each.key.length === 2 + Object.keys(key).length,
+  );
+  if (bucket === undefined || other !== undefined)
+    throw new Problem('NOT_FOUND', 'This row is not one key of the budget: use the command budget add.');
+  const { id, result } = await change(acting, bucket, { kind: 'add', units });
+  if (!isDone(result)) throw new Problem(...FAILURES[result.outcome]);
+  const message = `Allowed ${describeKey(key)} ${describeAmount(unit, units)} more.`;
+  return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
+}
+
+/** Takes back the unspent part of each amount. All must have the same unit. */
+export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActionReply> {
+  const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
+  for (const { namespace } of rules) checkRight(acting.context.acts, namespace);
+  let [units, failure]: [number, BudgetFailure] = [0, 'no-such-act'];
+  for (const { id: of, bucket } of gifts) {
+    const { result } = await change(acting, bucket, { kind: 'undo', of });
+    if (isDone(result)) units += result.units;
+    else failure = result.outcome;
+  }
+  if (units === 0) throw new Problem(...FAILURES[failure]);
+  return { message: `Took back ${describeAmount(rules[0]?.unit ?? 'Requests', units)}.`, undo: null };
+}
+
+async function change({ source, context, by }: Acting, bucket: BucketName, what: BudgetChange) {
+  const id = `page-${randomBytes(8).toString('hex')}`;
+  return {
+    id,
+    result: await source.changeBudget({ ...what, id, bucket, by, reason: '', atMs: context.wallMs }),
+  };
+}

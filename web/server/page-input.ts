@@ -1,0 +1,112 @@
+// Parses requests to the page. Each function throws a Problem (INVALID) that names the field and what it must be.
+
+import { createHash } from 'node:crypto';
+import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { isTimeZone } from '../../core/common/calendar.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { parseTimestamp } from '../../core/common/timestamp.ts';
+import { type AnswerRequest, GROUPINGS, ORDERS, parseGrouping } from '../../core/page/page-api.ts';
+import type { RowsQuery } from '../../core/page/spend-table.ts';
+import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
+import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
+import { MAX_STEPS } from '../../core/policy/value/amount.ts';
+import { hasWildcard } from '../../core/policy/value/glob.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { Viewer } from './access.ts';
+
+export type Body = Readonly<Record<string, unknown>>;
+
+const LATEST_MS = Date.UTC(9999, 0);
+
+/** Throws FORBIDDEN for a namespace that the viewer may not read. */
+export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
+  const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
+  // Temporal also takes offsets and whole timestamps, with days that begin at any minute.
+  if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
+    throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
+  if (namespace !== undefined && !reaches(reads, namespace))
+    throw new Problem('FORBIDDEN', 'You may not read this namespace: choose another.');
+  return {
+    reads,
+    acts,
+    wallMs,
+    timeZone,
+    toId,
+    shown: namespace === undefined ? reads : new Set([namespace]),
+  };
+}
+
+export function parseOffset(query: URLSearchParams): number {
+  const after = query.get('after') || '0';
+  if (!/^\d{1,9}$/.test(after)) throw invalid('after', 'what the page before has answered with');
+  return Number(after);
+}
+
+export function parseRowsQuery(query: URLSearchParams): RowsQuery {
+  const wanted = query.get('order') || '-month';
+  const by = parseGrouping(query.get('by') || 'agent');
+  const order = ORDERS.find((each) => each === wanted.replace(/^-/, ''));
+  if (by === undefined) throw invalid('by', `one of ${GROUPINGS.join(', ')}, or a part such as label:team`);
+  if (order === undefined)
+    throw invalid('order', `one of ${ORDERS.join(', ')}, with - for the largest first`);
+  return {
+    by,
+    order,
+    isDescending: wanted !== order,
+    search: query.get('q') ?? '',
+    offset: parseOffset(query),
+  };
+}
+
+export function parseAgent(name: string): string {
+  if (name.length <= MAX_ID_LENGTH) return name;
+  throw new Problem('INVALID', `The name of an agent has ${MAX_ID_LENGTH} characters at most.`);
+}
+
+export function parseAnswer({ allow, amount }: Body): AnswerRequest {
+  if (typeof allow !== 'boolean') throw invalid('allow', 'true or false');
+  return amount === undefined ? { allow } : { allow, amount: parseSteps(amount) };
+}
+
+export function parseSteps(amount: unknown): number {
+  if (typeof amount === 'number' && Number.isInteger(amount) && amount > 0 && amount <= MAX_STEPS)
+    return amount;
+  throw invalid('amount', 'a whole number above 0 and at most 10^15; of dollars, their millionths');
+}
+
+export function parseStop({ on, until = null, reason = '' }: Body, wallMs: number): Omit<Stop, 'by'> {
+  const { namespace, agent } = isMap(on) ? on : {};
+  if (!isName(namespace) || !isName(agent))
+    throw invalid('on', 'the "namespace" and the "agent" of one agent, without * or ?');
+  const untilMs = until === null ? Number.POSITIVE_INFINITY : (parseTimestamp(until) ?? 0);
+  if (untilMs <= wallMs || (until !== null && untilMs > LATEST_MS))
+    throw invalid('until', 'a time in the future, in ISO 8601, or null for no end');
+  if (typeof reason !== 'string' || toPrintable(reason, MAX_REASON_LENGTH) !== reason)
+    throw invalid('reason', `one line of at most ${MAX_REASON_LENGTH} characters`);
+  return { target: { namespace, agent }, untilMs, reason };
+}
+
+/** Decodes a path segment. */
+export function parseSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    throw new Problem('INVALID', 'The path has a % that begins no character: write it as %25.');
+  }
+}
+
+/** See `ViewerContext.toId`. */
+export function toId(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 24);
+}
+
+function isName(name: unknown): name is string {
+  return (
+    typeof name === 'string' && name !== '' && toPrintable(name, MAX_ID_LENGTH) === name && !hasWildcard(name)
+  );
+}
+
+function invalid(field: string, form: string): Problem {
+  return new Problem('INVALID', `"${field}" must be ${form}.`);
+}

@@ -1,0 +1,205 @@
+// The routes under /v1/page/. Each authenticates the viewer, then reads or acts within the viewer's rights.
+
+import type { IncomingMessage } from 'node:http';
+import { isMap } from '../../core/common/plain-value.ts';
+import type { ActionReply, SessionReply } from '../../core/page/page-api.ts';
+import { toPageAuthor } from '../../core/page/sentences.ts';
+import type { ViewerContext } from '../../core/page/viewer-context.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import type { PageAccess } from './access.ts';
+import type { Acting } from './acting.ts';
+import { answer, undoAnswers } from './answer-actions.ts';
+import { AsyncCache } from './async-cache.ts';
+import { allowMore, takeBack } from './budget-actions.ts';
+import {
+  type Body,
+  parseAgent,
+  parseAnswer,
+  parseContext,
+  parseOffset,
+  parseRowsQuery,
+  parseSegment,
+  parseSteps,
+  parseStop,
+} from './page-input.ts';
+import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
+import type { PageSource } from './page-source.ts';
+import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
+import { resume, stop, undoStop } from './stop-actions.ts';
+import { parseUndoToken } from './undo-token.ts';
+
+const MAX_KEPT_BYTES = 4 * 1_024 * 1_024;
+
+/** `id` is the part of the path after the route's name. */
+type RouteRequest = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
+
+const VIEWS = new Map<string, (context: ViewerContext, asked: RouteRequest) => Promise<object>>([
+  ['overview', (context, { views }) => views.overview(context)],
+  ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query))],
+  ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
+  ['limits', (context, { views, query }) => views.limits(context, parseOffset(query))],
+  ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],
+]);
+
+const ACTS = new Map<string, (acting: Acting, body: Body, asked: RouteRequest) => Promise<ActionReply>>([
+  ['POST answers/', (acting, body, { id }) => answer(acting, id, parseAnswer(body))],
+  ['POST stops', (acting, body) => stop(acting, parseStop(body, acting.context.wallMs))],
+  ['DELETE stops/', (acting, _, { id }) => resume(acting, id)],
+  ['POST extras', addExtra],
+  ['POST undo', undo],
+]);
+
+export type RouteParts = { readonly source: PageSource; readonly access: PageAccess; readonly clock: Clock };
+
+const MAX_BODY_BYTES = 64 * 1_024;
+
+export class PageRoutes {
+  readonly #parts: RouteParts;
+  readonly #views: PageViews;
+  readonly #replies = new AsyncCache<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
+  /** Acts run one after the other, so that each sees the result of the one before. */
+  #lastAct: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: RouteParts) {
+    this.#parts = parts;
+    this.#views = new PageViews(parts.source, parts.clock);
+  }
+
+  /** `path` is the part after /v1/page/. Rejects with a Problem. */
+  async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
+    const { access, clock } = this.#parts;
+    const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
+    const asked = { views: this.#views, id: parseSegment(id), query };
+    if (request.method !== 'GET') checkOrigin(request);
+    if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
+    const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
+    if (view === undefined) return this.#action(request, route, asked);
+    const viewer = await access.viewer(request);
+    if ('status' in viewer) return toProblemReply(viewer);
+    const context = parseContext(viewer, query, clock.wallMs());
+    return this.#replies.get([keyOfContext(context), path, query].join('\n'), cachedFor(clock), async () =>
+      toViewReply(await view(context, asked)),
+    );
+  }
+
+  async #action(request: IncomingMessage, route: string, asked: RouteRequest): Promise<PageReply> {
+    const { access, source, clock } = this.#parts;
+    const action = ACTS.get(`${request.method} ${route}`);
+    if (action === undefined) throw toUnknownRoute();
+    const actor = await access.actor(request);
+    if ('status' in actor) return toProblemReply(actor);
+    // Reject read-only viewers early: every action, even a failed one, queues behind the others and clears the caches.
+    if (actor.acts !== 'all' && actor.acts.size === 0)
+      throw new Problem('FORBIDDEN', 'You may only read: ask somebody who may act.');
+    const body = await readBody(request);
+    const done = this.#lastAct
+      .then(() => {
+        const context = parseContext(actor, asked.query, clock.wallMs());
+        return action({ source, context, by: toPageAuthor(actor.name) }, body, asked);
+      })
+      .finally(() => {
+        this.#views.forget();
+        this.#replies.clear();
+      });
+    this.#lastAct = done.catch(() => undefined);
+    return toJsonReply(await done);
+  }
+
+  async #session(request: IncomingMessage): Promise<PageReply> {
+    const { access } = this.#parts;
+    const viewer = await access.viewer(request);
+    if ('status' in viewer && viewer.status !== 401) {
+      // Sign the user out: a sign-in without rights would keep them from reaching the sign-in form.
+      const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
+      return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
+    }
+    const name = 'status' in viewer ? null : viewer.name || null;
+    return toJsonReply({ name, mayRead: !('status' in viewer), proof: access.proof } satisfies SessionReply);
+  }
+
+  async #signIn(request: IncomingMessage): Promise<PageReply> {
+    const { access } = this.#parts;
+    const isPost = request.method === 'POST';
+    if (access.signIn === undefined || !(isPost || request.method === 'DELETE')) throw toUnknownRoute();
+    const { token } = await readBody(request);
+    if (isPost && typeof token !== 'string') throw new Problem('INVALID', '"token" must be a text.');
+    const cookie = await access.signIn(request, isPost ? String(token) : undefined);
+    if (typeof cookie !== 'string') return toProblemReply(cookie);
+    const reply: ActionReply = { message: isPost ? 'Signed in.' : 'Signed out.', undo: null };
+    return toJsonReply(reply, { 'set-cookie': cookie });
+  }
+}
+
+export function toUnknownRoute(): Problem {
+  return new Problem('NOT_FOUND', 'There is no such route: docs/reference/api.md#web-ui-routes lists them.');
+}
+
+async function addExtra(
+  acting: Acting,
+  { limit, amount }: Body,
+  { views }: RouteRequest,
+): Promise<ActionReply> {
+  const units = parseSteps(amount);
+  const { limits } = await views.scene(acting.context);
+  return allowMore(
+    acting,
+    limits.all.find(({ row }) => row.id === limit),
+    units,
+  );
+}
+
+async function undo(acting: Acting, body: Body): Promise<ActionReply> {
+  const token = parseUndoToken(body.undo);
+  if (token.of === 'answers') return undoAnswers(acting, token.ids);
+  if (token.of === 'extra') return takeBack(acting, [token]);
+  return { ...(await undoStop(acting, token)), undo: null };
+}
+
+// CSRF protection: a request that changes something must come from the page itself. Another site can make a browser
+// send one, with its cookies.
+
+/**
+ * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Programs send neither header.
+ */
+function checkOrigin({ headers }: IncomingMessage): void {
+  const { origin, 'sec-fetch-site': site } = headers;
+  const hosts = [headers.host, headers['x-forwarded-host']];
+  // Sec-Fetch-Site works behind any proxy, but browsers send it only over HTTPS and to loopback.
+  const isOwn = site
+    ? site === 'same-origin'
+    : origin === undefined || hosts.includes(URL.parse(origin)?.host ?? '');
+  if (!isOwn) throw new Problem('FORBIDDEN', 'This request comes from another site: use the page itself.');
+}
+
+/** The JSON object of a POST; an empty object for other methods. Rejects with a Problem. */
+async function readBody(request: IncomingMessage): Promise<Body> {
+  if (request.method !== 'POST') return {};
+  // A form cannot send this type, and a cross-origin script needs a preflight for it.
+  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
+    throw new Problem('INVALID', 'Content-Type must be application/json.');
+  const text = await readText(request);
+  try {
+    const data: unknown = JSON.parse(text);
+    if (isMap(data)) return data;
+  } catch {
+    // Its message would quote the body.
+  }
+  throw new Problem('INVALID', 'The body must be a JSON object.');
+}
+
+function readText(request: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const gone = (): void => reject(new Problem('CANCELLED', 'The request has ended before its body.'));
+    if (request.destroyed) return gone();
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on('data', (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= MAX_BODY_BYTES) chunks.push(chunk);
+      else reject(new Problem('TOO_LARGE', `The body may have ${MAX_BODY_BYTES} bytes at most.`));
+    });
+    request.on('end', () => resolve(Buffer.concat(chunks).toString()));
+    request.on('error', gone).on('close', gone);
+  });
+}

@@ -1,0 +1,73 @@
+// Serves the page and its data on a port of its own.
+
+import type { IncomingMessage } from 'node:http';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { closeServer } from '../../lib/runtime/close-server.ts';
+import { listen } from '../../lib/runtime/listen.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { createServer } from '../../lib/runtime/node-http.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
+import type { PageAccess } from './access.ts';
+import { createPageFiles } from './page-files.ts';
+import { type PageReply, sendReply, toProblemReply } from './page-reply.ts';
+import { PageRoutes, toUnknownRoute } from './page-routes.ts';
+import type { PageSource } from './page-source.ts';
+
+const DATA = '/v1/page/';
+const REQUEST_MS = 30_000;
+const MAX_CONNECTIONS = 1_024;
+
+export type PageServerOptions = {
+  readonly host: string;
+  /** 0 lets the system choose a free port. */
+  readonly port: number;
+  readonly source: PageSource;
+  readonly access: PageAccess;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+export interface PageServer {
+  readonly port: number;
+  /** Never rejects, never hangs. */
+  close(graceMs: number): Promise<void>;
+}
+
+/** Listens before it resolves. Rejects with a Problem (UNAVAILABLE) when the address is taken or not ours. */
+export async function createPageServer(options: PageServerOptions): Promise<PageServer> {
+  const { host, log } = options;
+  const [routes, files] = [new PageRoutes(options), createPageFiles(import.meta.url)];
+  const reply = async (request: IncomingMessage): Promise<PageReply> => {
+    const [, path = '', query = ''] = /^([^?]*)\??(.*)$/s.exec(request.url ?? '') ?? [];
+    if (path.startsWith(DATA))
+      return routes.reply(request, path.slice(DATA.length), new URLSearchParams(query));
+    const file = request.method === 'GET' || request.method === 'HEAD' ? files(path) : undefined;
+    if (file === undefined) throw toUnknownRoute();
+    return file;
+  };
+  const toFailure = (error: unknown): PageReply => {
+    const { code, meaning, message } = toProblem(error);
+    if (code === 'INTERNAL') log.error('the page cannot answer', { error });
+    return toProblemReply({ status: meaning.httpStatus, detail: message });
+  };
+  const server = createServer(
+    { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS },
+    (request, response) => {
+      reply(request)
+        .catch(toFailure)
+        .then((found) => sendReply(request, response, found))
+        .catch(() => response.destroy());
+    },
+  );
+  server.maxConnections = MAX_CONNECTIONS;
+  const port = await listen(server, host, options.port).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'UNAVAILABLE',
+      `the page cannot listen on ${writeHostPort({ host, port: options.port })} (${error.code})`,
+      error,
+    );
+  });
+  server.on('error', (error) => log.warn('page server', { error }));
+  return { port, close: (graceMs) => closeServer(server, graceMs) };
+}

@@ -1,0 +1,80 @@
+// Stops and resumes agents from the page, and undoes either. Failures reject with a Problem.
+
+import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
+import type { ActionReply } from '../../core/page/page-api.ts';
+import { describeTarget } from '../../core/page/sentences.ts';
+import { sees } from '../../core/page/viewer-context.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
+import { activeAt, type StopAction } from '../../core/stops/stop-action.ts';
+import { authorizeStop, checkRight } from '../../lib/admin/rights.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { type Acting, toLate } from './acting.ts';
+import { toUndoToken, type UndoToken } from './undo-token.ts';
+
+/** Creates a stop. Fails with a conflict if one with the same target is active. */
+export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<ActionReply> {
+  const { source, context, by } = acting;
+  const action: StopAction = { ...wanted, kind: 'stop', by, atMs: context.wallMs };
+  checkRight(context.acts, namespaceOfStop(action));
+  const id = idOfTarget(action.target, context);
+  const active = await activeStops(acting);
+  const before = active.find(({ target }) => idOfTarget(target, context) === id);
+  if (before !== undefined) throw toLate(acting, before.by, 'stopped it', before.atMs);
+  if ((await source.stop(authorizeStop(context.acts, action, active))).outcome === 'full')
+    throw new Problem('EXHAUSTED', 'There are too many stops: resume one first.');
+  const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
+  return { message: `Stopped ${describeTarget(action.target)}.`, undo };
+}
+
+/** Lifts a stop. With `second`: only if the stop was made in that second. */
+export async function resume(acting: Acting, id: string, second?: number): Promise<ActionReply> {
+  const { source, context, by } = acting;
+  const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, context) === id);
+  if (found === undefined) throw await toGone(acting, id);
+  checkRight(context.acts, namespaceOfStop(found));
+  if (second !== undefined && toSecond(found.atMs) !== second)
+    throw toLate(acting, found.by, 'stopped it again', found.atMs);
+  const { target } = found;
+  const action = { target, by, atMs: context.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
+  const lifting = authorizeStop(context.acts, { ...action, kind: 'resume' }, [found]);
+  if ((await source.stop(lifting)).outcome !== 'done') throw await toGone(acting, id);
+  const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
+  return { message: `Resumed ${describeTarget(target)}.`, undo };
+}
+
+/** Undoes a stop or a resume. A lifted stop is restored with its end and its reason. */
+export async function undoStop(acting: Acting, { of, id, second }: UndoToken & { of: 'stop' | 'resume' }) {
+  if (of === 'stop') return resume(acting, id, second);
+  const lifted = (await actsOn(acting, id)).findLast(
+    (action) => action.kind === 'stop' && toSecond(action.atMs) === second,
+  );
+  if (lifted === undefined || lifted.untilMs <= acting.context.wallMs)
+    throw new Problem('NOT_FOUND', 'That stop would have ended by now: make a new one.');
+  const { target, untilMs, reason } = lifted;
+  return stop(acting, { target, untilMs, reason });
+}
+
+/** The visible active stops, except those of policies. */
+async function activeStops({ source, context }: Acting): Promise<StopAction[]> {
+  return activeAt((await source.state()).stops, context.wallMs).filter(
+    (each): each is StopAction => 'kind' in each && sees(context, namespaceOfStop(each)),
+  );
+}
+
+async function actsOn({ source, context }: Acting, id: string): Promise<StopAction[]> {
+  const { stops } = await source.acts();
+  return stops.filter(
+    (action) => sees(context, namespaceOfStop(action)) && idOfTarget(action.target, context) === id,
+  );
+}
+
+async function toGone(acting: Acting, id: string): Promise<Problem> {
+  const last = (await actsOn(acting, id)).at(-1);
+  return last?.kind === 'resume'
+    ? toLate(acting, last.by, 'resumed it', last.atMs)
+    : new Problem('NOT_FOUND', 'There is no such stop. One in a policy is lifted by editing the policy.');
+}
+
+function toSecond(wallMs: number): number {
+  return Math.floor(wallMs / 1_000);
+}

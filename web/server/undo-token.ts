@@ -1,0 +1,42 @@
+// The token that undoes an action. It grants no right: its sender needs the right for the undo itself. Any replica can
+// read it.
+
+import { ACTION_ID } from '../../core/budgets/budget-action.ts';
+import { parseBucketName } from '../../core/budgets/budget-name.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+
+export type UndoToken =
+  /** `id` identifies a target. `second` is the stored time at which it was stopped or resumed. */
+  | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
+  | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
+  | { readonly of: 'answers'; readonly ids: readonly string[] };
+
+export function toUndoToken(undo: UndoToken): string {
+  return Buffer.from(JSON.stringify(undo)).toString('base64url');
+}
+
+/** Throws a Problem (INVALID). */
+export function parseUndoToken(token: unknown): UndoToken {
+  const data = decode(token);
+  const { of, id, second, ids } = data;
+  const bucket = parseBucketName(data.bucket);
+  if ((of === 'stop' || of === 'resume') && isId(id) && typeof second === 'number') return { of, id, second };
+  if (of === 'extra' && isId(id) && bucket !== undefined) return { of, id, bucket };
+  if (of === 'answers' && Array.isArray(ids) && ids.every(isId)) return { of, ids };
+  throw new Problem('INVALID', '"undo" must be the text that the act has answered with.');
+}
+
+function decode(token: unknown): Readonly<Record<string, unknown>> {
+  try {
+    const data: unknown = JSON.parse(Buffer.from(String(token), 'base64url').toString());
+    return isMap(data) ? data : {};
+  } catch {
+    return {};
+  }
+}
+
+function isId(id: unknown): id is string {
+  return typeof id === 'string' && ACTION_ID.test(id);
+}
