@@ -329,7 +329,7 @@ generated: generate ## fail if generated code or a generated page was out of dat
 # Prices change: update the list before a release. Needs Python with pip.
 .PHONY: prices
 prices: node_modules/.installed ## update the built-in price list from published price lists
-	python3 scripts/renew-prices.py core/prices/list
+	python3 scripts/renew-prices.py core/prices/data
 	vitest run test/core/prices
 
 .PHONY: format

@@ -1,9 +1,9 @@
-"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/prices/list
+"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/prices/data
 
 It writes three files:
-- date-data.ts has the day.
-- published-data.ts has the data of genai-prices in its own schema, less what no bill depends on.
-- overlay-data.ts has what that data lacks, from LiteLLM, in the form of `Overlay` in price-list.ts.
+- sources.json has the day, and the versions of both packages.
+- published.json has the data of genai-prices in its own schema, less what no bill depends on.
+- overlays.json has what that data lacks, from LiteLLM, in the form of `Overlay` in price-list.ts.
 
 pip brings both packages into a folder that is gone afterwards.
 """
@@ -246,15 +246,11 @@ def to_lines(value):
     return json.dumps(value, separators=(",", ":"))
 
 
-def write(path, head, name, lists):
+def write(path, lists):
     def to_member(list_id, fields):
-        text = "{" + ",".join(f'"{key}":{to_lines(value)}' for key, value in fields.items()) + "}"
-        key = list_id if list_id.isalpha() else f"'{list_id}'"
-        escaped = re.sub(r"\\|`|\$\{", lambda found: "\\" + found[0], text)
-        return f"  {key}: () => `{escaped}`,\n"
+        return f'"{list_id}":{{' + ",".join(f'"{key}":{to_lines(value)}' for key, value in fields.items()) + "}"
 
-    members = "".join(to_member(list_id, fields) for list_id, fields in lists.items())
-    path.write_text(f"{head}\nexport const {name}: Readonly<Record<string, () => string>> = {{\n{members}}};\n")
+    path.write_text("{\n" + ",\n".join(to_member(list_id, fields) for list_id, fields in lists.items()) + "\n}\n")
 
 
 def main(target):
@@ -273,20 +269,10 @@ def main(target):
             if each.id in LISTS
         }
         overlays = {list_id: to_overlay(list_id, entries_of(litellm, list_id), by_id, today) for list_id in LISTS}
-    Path(target, "date-data.ts").write_text(f"// Written by `make prices`.\n\nexport const LIST_DATE = '{today}';\n")
-    licence = "// under the MIT licence, whose text is in docs/reference/third-party-licenses.md."
-    head = f"""\
-// Written by `make prices` from genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.),
-{licence}
-
-/** By id, a `PublishedProvider` as JSON text, so that only those in use take memory. */"""
-    write(Path(target, "published-data.ts"), head, "PUBLISHED", published)
-    head = f"""\
-// Written by `make prices` from litellm {versions["litellm"]} (Copyright (c) Berri AI),
-{licence}
-
-/** By the id of a list, its `Overlay` as JSON text. */"""
-    write(Path(target, "overlay-data.ts"), head, "OVERLAYS", overlays)
+    sources = {"date": today, "versions": {name: versions[name] for name in ["genai-prices", "litellm"]}}
+    Path(target, "sources.json").write_text(json.dumps(sources, indent=2) + "\n")
+    write(Path(target, "published.json"), published)
+    write(Path(target, "overlays.json"), overlays)
 
 
 main(*sys.argv[1:])

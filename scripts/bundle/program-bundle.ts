@@ -7,6 +7,7 @@ import { WRAPPER } from '../../cli/launcher/bundle-loader.ts';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
 import { LATE_MODULES, ON_FIRST_USE } from './on-first-use.ts';
 import { PLAIN_EXPORTS } from './plain-exports.ts';
+import { LAZY_PRICES } from './price-data.ts';
 import { sourceLinesFiles } from './source-lines-files.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -27,7 +28,7 @@ export function programBundle(folder: string): BuildOptions {
     input: { ...ENTRIES, ...LATE_MODULES },
     preserveEntrySignatures: 'allow-extension',
     platform: 'node',
-    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, PLAIN_EXPORTS, sourceLinesFiles(ROOT)],
+    plugins: [ETCD_CONTRACTS, LAZY_PRICES, ON_FIRST_USE, PLAIN_EXPORTS, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },
     output: {
       dir: folder,

@@ -8,7 +8,7 @@ import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
 import { findBundledPackages, toLicenseText } from './bundled-packages.ts';
 import { compileBundle } from './compile-bundle.ts';
 import { pageBundle } from './page-bundle.ts';
-import { findPriceSources } from './price-sources.ts';
+import { findPriceSources } from './price-data.ts';
 import { launcherBundles, MAIN, programBundle } from './program-bundle.ts';
 import { type Component, NODE_COMPONENT, SBOM_FILE, toComponent, toSbomText } from './sbom.ts';
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
 import { ETCD_CONTRACTS } from '../bundle/etcd-contracts.ts';
+import { LAZY_PRICES } from '../bundle/price-data.ts';
 
 const ROOT = new URL('../../', import.meta.url).pathname;
 
@@ -17,7 +18,7 @@ export async function bundlePlugin(): Promise<{
   const bundle = await rolldown({
     input: join(ROOT, 'cli/kube/main.ts'),
     platform: 'node',
-    plugins: [ETCD_CONTRACTS],
+    plugins: [ETCD_CONTRACTS, LAZY_PRICES],
   });
   const { output } = await bundle.generate({ format: 'esm', codeSplitting: false });
   await bundle.close();

@@ -1,8 +1,8 @@
 // The list prices of one day: the published data and the overlay, searched by model name.
 
+import sources from '../data/sources.json' with { type: 'json' };
 import { bedrockNames, bedrockProfile, undated } from '../model-names.ts';
 import { mediaWordsOf, nearestRelatives, type Relative, toRelative } from '../relatives.ts';
-import { LIST_DATE } from './date-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
 import { OVERLAYS } from './overlay-data.ts';
 import { type PublishedModel, type PublishedProvider, spelledNames, toMatcher } from './published.ts';
@@ -14,17 +14,17 @@ export type PublishedData = {
   readonly date: string;
   /** The ids of all providers. */
   readonly ids: readonly string[];
-  /** Each call parses the provider again. */
+  /** Each call may parse the provider again. */
   provider(id: string): PublishedProvider | undefined;
 };
 
 /** The published prices that this version ships. Reading the date does not load them. */
 export const BUILT_IN: PublishedData = {
-  date: LIST_DATE,
+  date: sources.date,
   get ids() {
     return Object.keys(PUBLISHED);
   },
-  provider: (id) => parse(PUBLISHED, id),
+  provider: (id) => entryOf(PUBLISHED, id),
 };
 
 /** What the published data of one list lacks or has wrong. */
@@ -110,15 +110,15 @@ export class PriceList {
   }
 
   #list(id: string): List {
-    const list = this.#lists.get(id) ?? new List(this.#data.provider(id), parse(OVERLAYS, id));
+    const list = this.#lists.get(id) ?? new List(this.#data.provider(id), entryOf(OVERLAYS, id));
     this.#lists.set(id, list);
     return list;
   }
 }
 
-function parse<Value>(texts: Readonly<Record<string, () => string>>, id: string): Value | undefined {
-  const text = Object.hasOwn(texts, id) ? texts[id]?.() : undefined;
-  return text === undefined ? undefined : JSON.parse(text);
+/** The cast is safe for the built-in data, which `make prices` writes and tests model by model. */
+function entryOf<Value>(data: Readonly<Record<string, unknown>>, id: string): Value | undefined {
+  return Object.hasOwn(data, id) ? (data[id] as Value) : undefined;
 }
 
 function makerOf(name: string): string {

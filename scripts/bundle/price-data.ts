@@ -1,0 +1,42 @@
+// The data files of the built-in price list: how they are bundled, and the projects that they come from.
+
+import { readFileSync } from 'node:fs';
+import type { Plugin } from 'rolldown';
+import type { BundledPackage } from './bundled-packages.ts';
+
+const LICENSES_PAGE = 'docs/reference/third-party-licenses.md';
+
+const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
+
+/** Bundles each provider's prices as a getter that parses them. A sidecar uses few of the 500 KB. */
+export const LAZY_PRICES: Plugin = {
+  name: 'lazy-prices',
+  load: {
+    filter: { id: /core\/prices\/data\/(?:published|overlays)\.json$/ },
+    handler(file) {
+      const getters = Object.entries(JSON.parse(readFileSync(file, 'utf8'))).map(([id, value]) => {
+        // A template literal needs no escapes for the many quotes of JSON.
+        const text = JSON.stringify(value).replace(/[\\`$]/g, '\\$&');
+        return `get ${JSON.stringify(id)}() { return JSON.parse(\`${text}\`); }`;
+      });
+      return { code: `export default {\n${getters.join(',\n')}\n};`, moduleType: 'js' };
+    },
+  },
+};
+
+/** Names and versions are those that `make prices` recorded. The notices are those of the manual. */
+export function findPriceSources(): BundledPackage[] {
+  const terms = findInLicenses(/^## The MIT licence\n\n([^#]+)/m);
+  const { versions } = JSON.parse(read('core/prices/data/sources.json'));
+  return Object.entries<string>(versions).map(([name, version]) => {
+    const copyright = findInLicenses(new RegExp(`^\\| \\[${name}\\]\\S+ \\| (Copyright .+?) \\|`, 'm'));
+    return { registry: 'pypi', name, version, license: 'MIT', notices: [`${copyright}\n\n${terms}`] };
+  });
+}
+
+function findInLicenses(pattern: RegExp): string {
+  const [, found] = pattern.exec(read(LICENSES_PAGE)) ?? [];
+  if (found === undefined)
+    throw new Error(`${LICENSES_PAGE} must match ${pattern}: the licence notices are made from it`);
+  return found;
+}
