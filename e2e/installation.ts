@@ -3,7 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { MeterReport } from '../examples/provider/meter.ts';
-import { type Cluster, startCluster } from './cluster/cluster.ts';
+import type { Cluster } from './cluster/cluster.ts';
+import { startCluster } from './cluster/start-cluster.ts';
 import { buildImages, type Programs } from './images.ts';
 import { type Placeholders, type Section, scriptOf } from './manual.ts';
 

@@ -1,7 +1,7 @@
 // What the clusters of one run share. Called by vitest.
 
 import { existsSync } from 'node:fs';
-import { startCluster, TESTBED } from './cluster/cluster.ts';
+import { startCluster, TESTBED } from './cluster/start-cluster.ts';
 import { prebuildImages } from './images.ts';
 
 export async function setup(): Promise<() => Promise<void>> {

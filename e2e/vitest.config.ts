@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { SummaryReporter } from '../scripts/summary-reporter.ts';
-import { TESTBED } from './cluster/cluster.ts';
+import { TESTBED } from './cluster/start-cluster.ts';
 
 const hasFaults = process.env.FLYBALL_FAULTS !== undefined;
 const hasRelease = process.env.FLYBALL_RELEASE !== undefined;

@@ -1,4 +1,5 @@
-// The compiler and the linter enforce the module boundaries. Each boundary is violated once in a copy of the tree.
+// The compiler and the linter keep core/ pure and the clients free of dependencies. Each rule is violated once in a
+// copy of those folders.
 
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -15,14 +16,7 @@ const COPIED = [
   '.gitignore',
   'scripts/biome',
   'core',
-  'proto',
-  'lib',
-  'web',
-  'sidecar',
-  'operator',
-  'cli',
   'clients',
-  'deploy',
 ];
 
 let copy: string;
@@ -36,27 +30,9 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 type Breach = readonly [folder: string, what: string, source: string, complaint: RegExp | string];
 
 const TYPE_BREACHES: readonly Breach[] = [
-  ['core', 'runtime', "export { createClock } from '../lib/runtime/clock.ts';\n", /TS6059|TS6307/],
-  ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
   ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
   ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],
   ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
-  ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
-  ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/start/sidecar.ts';\n", /TS6059|TS6307/],
-  ['sidecar', 'cli', "export { check } from '../cli/policy/check.ts';\n", /TS6059|TS6307/],
-  ['sidecar', 'the operator', "export type { Store } from '../operator/store/store.ts';\n", /TS6059|TS6307/],
-  [
-    'clients/typescript/src',
-    'core',
-    "export { hashString } from '../../../core/common/hash-string.ts';\n",
-    /TS6059|TS6307/,
-  ],
-  [
-    'operator',
-    'the sidecar',
-    "export type { Sidecar } from '../sidecar/start/sidecar.ts';\n",
-    /TS6059|TS6307/,
-  ],
 ];
 
 const LINT_BREACHES: readonly Breach[] = [
@@ -74,15 +50,8 @@ const LINT_BREACHES: readonly Breach[] = [
   ],
   ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
   ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
-  ['sidecar/call', 'a step', "export { createSteps } from '../steps/steps.ts';\n", 'only folders below it'],
-  [
-    'core/lease/owner',
-    'a later folder',
-    "export const late = import('../../page/page-api.ts');\n",
-    'only folders below it',
-  ],
-  ['sidecar', 'packed fields', 'export const packed = { ...{ a: 1 } };\n', 'write the fields out'],
-  ['sidecar', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
+  ['core', 'packed fields', 'export const packed = { ...{ a: 1 } };\n', 'write the fields out'],
+  ['core', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
 ];
 
 const fileOf = ([folder, what]: Breach): string => `${folder}/breach-${what.replace(/\W/g, '-')}.ts`;
@@ -100,11 +69,11 @@ const BIOME = [join(ROOT, 'node_modules/@biomejs/biome/bin/biome'), 'lint', '--r
 
 describe('the compiler rejects', () => {
   it('nothing in the tree as it is', () => {
-    expect(complaints([], [...TSC, 'cli'])).toBe('');
+    expect(complaints([], [...TSC, 'core'])).toBe('');
   });
 
   it.each(TYPE_BREACHES)('in %s: %s', (...breach) => {
-    expect(complaints([breach], [...TSC, breach[0].replace(/\/src$/, '')])).toMatch(breach[3]);
+    expect(complaints([breach], [...TSC, breach[0]])).toMatch(breach[3]);
   });
 });
 

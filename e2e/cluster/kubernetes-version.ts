@@ -3,8 +3,8 @@
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { KUBERNETES, TESTBED } from './cluster.ts';
 import { runProgram } from './program.ts';
+import { KUBERNETES, TESTBED } from './start-cluster.ts';
 
 /** Called by vitest. The tests take the copy for the testbed. */
 export async function setup(): Promise<void> {

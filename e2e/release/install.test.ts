@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
-import { TESTBED } from '../cluster/cluster.ts';
 import { runProgram } from '../cluster/program.ts';
+import { TESTBED } from '../cluster/start-cluster.ts';
 import { Installation } from '../installation.ts';
 import { scriptOf } from '../manual.ts';
 

@@ -12,7 +12,7 @@ import {
 } from './gemini-wire.ts';
 import { planGeneration } from './generation.ts';
 import type { Reply } from './reply.ts';
-import type { Request } from './routes.ts';
+import type { Request } from './request.ts';
 
 const MODEL_CALL = /^\/v1(?:alpha|beta)?\/(?:models|tunedModels)\/([^/:]+):([a-zA-Z]+)$/;
 

@@ -14,8 +14,9 @@ import { ANONYMOUS, type Arrival, createMeter, type Meter, type MeterBooks, type
 import { FIXED_MODEL } from './model.ts';
 import { PRICES, type Price } from './prices.ts';
 import type { Reply } from './reply.ts';
+import type { Request } from './request.ts';
 import { ResponseStore } from './response-store.ts';
-import { answer, type Request, toError, toPathName } from './routes.ts';
+import { answer, toError, toPathName } from './routes.ts';
 import type { Script } from './script/script.ts';
 import { type RecordedExchange, ScriptedModel } from './script/scripted-model.ts';
 import { transmit } from './transmission.ts';

@@ -10,33 +10,13 @@ import type { Behaviour } from './behaviour.ts';
 import { answerGemini, isGeminiPath, toGeminiPathName } from './gemini-routes.ts';
 import { toGeminiError, toGeminiModelList } from './gemini-wire.ts';
 import { planGeneration, withCompaction, withOutputs } from './generation.ts';
-import type { Model, Plan } from './model.ts';
+import type { Plan } from './model.ts';
 import { toChatReply, toEmbeddingReply, toOpenAiError, toOpenAiModelList } from './openai-wire.ts';
 import { parseEmbeddingPrompt, parsePrompt, parseResponsePrompt } from './prompt.ts';
 import type { Reply } from './reply.ts';
-import type { ResponseStore } from './response-store.ts';
+import type { Request } from './request.ts';
 import { toResponseId, toResponseReply, toStoredReply } from './responses-wire.ts';
 import type { Api } from './script/script.ts';
-
-/** A request whose body has arrived. */
-export type Request = {
-  /** The number of its arrival. */
-  readonly number: number;
-  readonly method: string;
-  /** Without the query. */
-  readonly path: string;
-  readonly query: URLSearchParams;
-  /** True when the caller speaks Anthropic's API: it sent `anthropic-version`. Decides paths that both APIs have. */
-  readonly anthropic: boolean;
-  /** True if the caller uses Google's API: it sent `x-goog-api-key`. */
-  readonly google: boolean;
-  /** True if the request has an API key. */
-  readonly hasKey: boolean;
-  readonly body: Buffer;
-  /** The responses that earlier requests have stored. */
-  readonly responses: ResponseStore;
-  readonly generator: Model;
-};
 
 type Route = (request: Request, behaviour: Behaviour) => Reply;
 
