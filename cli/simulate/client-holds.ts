@@ -1,6 +1,7 @@
 // How long simulated calls may be held. A decision log does not record the client of a call or its timeout.
 
 import type { Call } from '../../core/call/call.ts';
+import type { RepeatableCall } from '../../sidecar/call/denied-callers.ts';
 import { holdOf } from '../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
 import type { Caller } from './simulated-sidecar.ts';
@@ -8,7 +9,7 @@ import type { Caller } from './simulated-sidecar.ts';
 /** The default timeout that the SDKs of OpenAI and Anthropic announce. */
 export const SDK_TIMEOUT_MS = 600_000;
 
-export type SimulatedHold = Omit<Caller, 'callerHash'>;
+export type SimulatedHold = Omit<Caller, 'toRepeatable' | 'turn'>;
 
 /**
  * Returns the hold of each call. Model clients announce `timeoutMs` (0 for none). Tool calls are held as for the MCP
@@ -19,4 +20,9 @@ export function createClientHolds(timeoutMs: number): (call: Call) => SimulatedH
   const ofAnswers = { ...ofModels, isPatient: true, isHeldFirst: true };
   return ({ isFromModel, toolNames }) =>
     isFromModel ? ofAnswers : toolNames.length > 0 ? MCP_HOLD : ofModels;
+}
+
+/** A call of the client with this number. A later one with the same number counts as its retry. */
+export function toRepeatable(client: number): RepeatableCall {
+  return { digest: client, connection: { id: client, isOpen: true }, repeats: undefined };
 }

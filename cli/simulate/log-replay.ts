@@ -3,7 +3,6 @@
 import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
 import { toAmount } from '../../core/call/cost.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
-import { hashString } from '../../core/common/hash-string.ts';
 import type { Reach } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
@@ -13,7 +12,7 @@ import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
-import { createClientHolds } from './client-holds.ts';
+import { createClientHolds, toRepeatable } from './client-holds.ts';
 import { hasTime } from './observed-log.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 
@@ -54,6 +53,8 @@ export type Replay = {
 
 /** A call that is logged at most this much too late is replayed late. A call beyond that is skipped as out of order. */
 const MAX_LATE_MS = 60_000;
+
+const NO_ARGUMENTS = {};
 
 const NO_USE: SimulatedUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
@@ -110,7 +111,11 @@ class Player {
   constructor({ policies, prices, clientTimeoutMs }: ReplayOptions, counts: LogCounts, first: Arrival) {
     const read = (reach: Reach): Reading => ({
       reach,
-      sidecar: new SimulatedSidecar(new SimulationPlan(policies, reach), prices, first.atMs),
+      sidecar: new SimulatedSidecar({
+        plan: new SimulationPlan(policies, reach, 'logged'),
+        prices,
+        startMs: first.atMs,
+      }),
       sums: new OutcomeSums(),
     });
     const namespaces = policies.flatMap(({ namespace }) => namespace ?? []);
@@ -132,12 +137,13 @@ class Player {
     if (call.tenant !== this.#first.call.tenant) this.#ofProcess = undefined;
     this.#lastMs = Math.max(this.#lastMs, atMs);
     const given = { call, use: use ?? NO_USE };
+    // A log does not say which calls are retries, so each has a caller of its own.
     const number = this.#callers++;
-    const caller = { ...this.#holdOf(call), callerHash: () => hashString(`#${number}`) };
+    const caller = { ...this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
     for (const { sidecar, sums } of this.#ofProcess
       ? [this.#ofCluster, this.#ofProcess]
       : [this.#ofCluster]) {
-      sidecar.runUntil(this.#lastMs);
+      sidecar.time.runUntil(this.#lastMs);
       sidecar.offer(given, caller, (outcome) => sums.add(given, atMs, outcome));
     }
   }
@@ -173,7 +179,8 @@ function toCall(line: DecisionLine): Call {
     path: '',
     inputTokens: 0,
     maxOutputTokens: 0,
-    args: undefined,
+    // Unknown arguments would be denied by `restrictedActions`, as if they were unreadable.
+    args: NO_ARGUMENTS,
   };
 }
 

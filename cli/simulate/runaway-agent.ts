@@ -8,9 +8,8 @@ import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { costMicros } from '../../core/prices/bill.ts';
-import { type AnomalyPlan, planAnomaly } from '../../core/runaways/anomaly-plan.ts';
+import type { ConversationTurn } from '../../core/runaways/conversation.ts';
 import { QUARANTINE_MS } from '../../core/runaways/quarantine.ts';
-import { type HashedCall, RunawayRules } from '../../core/runaways/runaway-rules.ts';
 import {
   causeOfDenial,
   causeOfField,
@@ -19,11 +18,10 @@ import {
   type SimulatedCall,
   type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
-import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
-import { longestHoldMs } from '../../sidecar/call/deadline.ts';
+import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
-import { createClientHolds } from './client-holds.ts';
-import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
+import { createClientHolds, type SimulatedHold, toRepeatable } from './client-holds.ts';
+import { SimulatedSidecar, type SimulationOptions } from './simulated-sidecar.ts';
 
 export type Runaway = {
   /** Must have a price. */
@@ -132,38 +130,30 @@ export function timeZoneOf(policies: readonly Policy[]): string {
 /** Simulates a month of the agent under these policies, once for each kind of loop that they distinguish. */
 export function playRunaway(policies: readonly Policy[], runaway: Runaway, prices: Prices): RunawayCourse[] {
   const forAll = policies.map((policy) => ({ ...policy, namespaceSelector: [] }));
-  const anomaly = planAnomaly(forAll.map(toJudged), NO_LABELS, 1, 'process');
+  const plan = new SimulationPlan(forAll, 'process', 'invented');
   const given = toRunawayCall(runaway, prices);
-  const caller = { ...createClientHolds(runaway.clientTimeoutMs)(given.call), callerHash: () => 1 };
-  const loops: readonly Loop[] = anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
+  const hold = createClientHolds(runaway.clientTimeoutMs)(given.call);
+  const loops: readonly Loop[] = plan.policies.anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
   const { startMs } = periodAt({ period: 'Year', timeZone: timeZoneOf(policies) }, IN_THE_YEAR_MS);
-  return loops.map((loop) => {
-    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), prices, startMs);
-    return new RunawayAgent({
-      sidecar,
-      given,
-      caller,
-      loop,
-      anomaly: loop === 'repeats' ? anomaly : undefined,
-    }).play();
-  });
+  return loops.map((loop) => new RunawayAgent({ plan, prices, startMs }, { given, hold, loop }).play());
 }
 
-type World = {
-  readonly sidecar: SimulatedSidecar;
-  readonly given: SimulatedCall;
-  readonly caller: Caller;
-  readonly loop: Loop;
-  readonly anomaly: AnomalyPlan | undefined;
-};
+type Behaviour = { readonly given: SimulatedCall; readonly hold: SimulatedHold; readonly loop: Loop };
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
-const SAME_RESULT = [{ call: 1, same: 1, alike: 1, failure: 0, wording: 0, lines: 0 }];
+/** The turn of a conversation after so many calls. Each call has added a tool call and its result. */
+function turnAfter(calls: number, loop: Loop): ConversationTurn {
+  const result = loop === 'repeats' ? 1 : calls;
+  const news = [{ call: result, same: result, alike: result, failure: 0, wording: 0, lines: 0 }];
+  return { length: 1 + 2 * calls, news: calls === 0 ? [] : news };
+}
 
 class RunawayAgent {
-  readonly #world: World;
-  readonly #rules = new RunawayRules();
+  readonly #behaviour: Behaviour;
+  readonly #sidecar: SimulatedSidecar;
+  /** The policy that detects runaways, if any. */
+  readonly #anomaly: OutcomeCause | undefined;
   readonly #firsts: Firsts = { noticed: undefined, held: undefined, changed: undefined, denied: undefined };
   readonly #startMs: number;
   readonly #limits = new Map<string, LimitRule>();
@@ -174,16 +164,22 @@ class RunawayAgent {
     | { readonly first: RunawayEvent; readonly denial: Denial | undefined; readonly untilMs: number }
     | undefined;
 
-  constructor(world: World) {
-    this.#world = world;
-    this.#startMs = world.sidecar.wallMs;
+  constructor(options: SimulationOptions, behaviour: Behaviour) {
+    const { anomaly } = options.plan.policies;
+    const onRunaway = (): void => {
+      this.#firsts.noticed ??= this.#anomaly && this.#moment(this.#anomaly);
+    };
+    this.#behaviour = behaviour;
+    this.#sidecar = new SimulatedSidecar({ ...options, onRunaway });
+    this.#anomaly = anomaly && causeOfField(anomaly.policy, 'anomaly');
+    this.#startMs = options.startMs;
   }
 
   play(): RunawayCourse {
-    const { sidecar, loop } = this.#world;
+    const { loop } = this.#behaviour;
     this.#call();
     const spent = HORIZONS_MS.map((afterMs) => {
-      sidecar.runUntil(this.#startMs + afterMs - 1);
+      this.#sidecar.time.runUntil(this.#startMs + afterMs - 1);
       return { afterMs, calls: this.#calls, costMicros: this.#costMicros };
     });
     const stopped = this.#stopped();
@@ -218,7 +214,7 @@ class RunawayAgent {
         !LONG_PERIODS.includes(calendar.period)
       )
         return [];
-      const afterMs = Math.round(MONTH_MS / this.#world.sidecar.usedShare(rule));
+      const afterMs = Math.round(MONTH_MS / this.#sidecar.usedShare(rule));
       return this.#startMs + afterMs < periodAt(calendar, this.#startMs).endMs
         ? [{ ...causeOfRule(rule), afterMs }]
         : [];
@@ -227,57 +223,41 @@ class RunawayAgent {
   }
 
   get #nowMs(): number {
-    return this.#world.sidecar.wallMs - this.#startMs;
+    return this.#sidecar.time.nowMs();
   }
 
   #moment(cause: OutcomeCause, afterMs = this.#nowMs): RunawayEvent {
     return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
   }
 
-  /** See sidecar/steps/runaways/runaway-steps.ts. */
   #call(): void {
-    const { sidecar, caller, anomaly } = this.#world;
-    const turn = { length: 1 + 2 * this.#calls, news: this.#calls === 0 ? [] : SAME_RESULT };
-    const seen: HashedCall = { conversation: 1, target: 1, turn, lineage: undefined };
-    const verdict = anomaly && this.#rules.judge(seen, this.#nowMs, anomaly.action === 'Quarantine');
-    if (anomaly === undefined || verdict?.rule !== 'nothing_new' || verdict.act === 'note') {
-      this.#offer();
-      return;
-    }
-    const moment = this.#moment(causeOfField(anomaly.policy, 'anomaly'));
-    this.#firsts.noticed ??= moment;
-    if (anomaly.action === 'Alert') this.#offer();
-    else if (verdict.act === 'stop') this.#denied(moment, undefined, QUARANTINE_MS);
-    else {
-      this.#firsts.held ??= moment;
-      sidecar.after(Math.max(0, longestHoldMs(caller) - verdict.waitedMs), () => this.#offer());
-    }
-  }
-
-  #offer(): void {
-    const { sidecar, given, caller } = this.#world;
-    sidecar.offer(given, caller, (outcome) => this.#decided(outcome));
+    const { given, hold, loop } = this.#behaviour;
+    const caller = { ...hold, turn: turnAfter(this.#calls, loop), toRepeatable: () => toRepeatable(1) };
+    this.#sidecar.offer(given, caller, (outcome) => this.#decided(outcome));
   }
 
   #decided(outcome: SimulatedOutcome): void {
-    const { sidecar, given } = this.#world;
     const { heldBy, heldMs, rules } = outcome;
     for (const rule of rules) this.#limits.set(rule.id, rule);
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;
-      this.#denied(
-        this.#moment(causeOfDenial(denial)),
-        denial,
-        announcedWait(denial)?.ms ?? Number.POSITIVE_INFINITY,
-      );
+      // Unlike the stop of a policy, a quarantine names none.
+      if (denial.reason === 'STOPPED' && denial.policy === undefined && this.#anomaly !== undefined)
+        this.#denied(this.#moment(this.#anomaly), undefined, QUARANTINE_MS);
+      else
+        this.#denied(
+          this.#moment(causeOfDenial(denial)),
+          denial,
+          announcedWait(denial)?.ms ?? Number.POSITIVE_INFINITY,
+        );
       return;
     }
     if (outcome.changedBy !== undefined) this.#firsts.changed ??= this.#moment(outcome.changedBy);
     this.#denial = undefined;
     this.#calls += 1;
     this.#costMicros += outcome.costMicros;
-    sidecar.after(given.use.durationMs, () => this.#call());
+    this.#sidecar.time.respondAfter(this.#behaviour.given.use.durationMs, () => this.#call());
   }
 
   /**
@@ -287,6 +267,6 @@ class RunawayAgent {
   #denied(moment: RunawayEvent, denial: Denial | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;
     this.#denial = { first: this.#denial?.first ?? moment, denial, untilMs: this.#nowMs + waitMs };
-    if (Number.isFinite(waitMs)) this.#world.sidecar.after(waitMs, () => this.#call());
+    if (Number.isFinite(waitMs)) this.#sidecar.time.after(waitMs, () => this.#call());
   }
 }

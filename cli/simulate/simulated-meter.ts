@@ -22,8 +22,8 @@ import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
   /** The cost of the call with at most `cap` output tokens. */
   costMicros(cap: number | undefined): number;
-  /** The progress of a model call that has run for `ranMs` without any output yet. */
-  readonly progress?: (ranMs: number) => MeteredProgress;
+  /** The progress of a model call that has run for `ranMs` under this cap, without any output yet. */
+  readonly progress?: (ranMs: number, cap: number | undefined) => MeteredProgress;
   /** Ends the call under this cap and returns its charge. The estimator learns from it. */
   end(cap: number | undefined): CostVector;
 };
@@ -90,7 +90,7 @@ export class SimulatedMeter {
       // For a call without usage, it is unknown whether its model had a price.
       metering: usage === undefined ? 'complete' : metered.metering,
       output: metered.output,
-      progress: (ranMs) => metered.progress(0, ranMs),
+      progress: (ranMs, cap) => metered.progress(0, ranMs, cap),
       costMicros,
       end: (cap) => {
         const used = under(cap);

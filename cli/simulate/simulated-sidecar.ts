@@ -1,345 +1,239 @@
-// Runs the decider of a sidecar in virtual time. It mirrors what sidecar/call/governor.ts does with timers.
+// Runs a sidecar's governor and admission steps in virtual time. This file only takes the place of the HTTP front end:
+// it submits calls, and tops up and settles the allowed ones. It decides nothing.
 
-import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
-import type { ReservationId } from '../../core/chain/engine.ts';
-import {
-  canTake,
-  isCheaper,
-  isDue,
-  type ModelOffer,
-  offersFor,
-  offersInsteadOf,
-} from '../../core/decide/cheaper-models.ts';
-import { Decider } from '../../core/decide/decider.ts';
-import type { Decision, FinalDecision } from '../../core/decide/decision.ts';
-import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
+import { actualOf } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { HeldCall } from '../../core/queue/hold-queue.ts';
-import { Agenda } from '../../core/simulate/agenda.ts';
+import type { ConversationTurn } from '../../core/runaways/conversation.ts';
+import { toQuarantineAction } from '../../core/runaways/quarantine.ts';
 import {
+  causeOfField,
   causeOfRule,
   type OutcomeCause,
   type SimulatedCall,
   type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
+import { CounterSeries } from '../../lib/runtime/telemetry.ts';
+import { Admission, type AdmissionContext, Admissions } from '../../sidecar/call/admission.ts';
+import type { EditableModelCall } from '../../sidecar/call/admission-step.ts';
+import type { AllowedCall } from '../../sidecar/call/allowed-call.ts';
+import type { CallRequest } from '../../sidecar/call/call-request.ts';
+import { Governor } from '../../sidecar/call/governor.ts';
+import { AT_ONCE, type Waited } from '../../sidecar/call/waited.ts';
+import { TOP_UP_INTERVAL_MS } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
+import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/start/bounds.ts';
+import { ParkedCalls } from '../../sidecar/steps/approvals/parked-calls.ts';
+import { RunawayWatch } from '../../sidecar/steps/runaways/runaway-watch.ts';
+import { createSteps } from '../../sidecar/steps/steps.ts';
 import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
+import { VirtualTime } from './virtual-time.ts';
 
-/** The client of a call: how long the call may be held, and the hash that identifies the client when it retries. */
+/** The client of a call: how long the call may be held, how its retry is recognized, and its conversation. */
 export type Caller = Pick<
-  DecideRequest,
-  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'callerHash'
->;
+  CallRequest,
+  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'toRepeatable'
+> & { readonly turn?: ConversationTurn };
 
-/** A call until it is decided. */
-type Attempt = {
-  readonly given: SimulatedCall;
-  readonly caller: Caller;
-  readonly arrivedMs: number;
-  readonly countedBy: readonly string[] | undefined;
-  readonly decided: (outcome: SimulatedOutcome) => void;
-  metered: SimulatedCharge;
-  offers: readonly ModelOffer[];
-  heldBy: OutcomeCause | undefined;
-  changedBy: OutcomeCause | undefined;
+export type SimulationOptions = {
+  readonly plan: SimulationPlan;
+  readonly prices: Prices;
+  /** The wall clock at the start. */
+  readonly startMs: number;
+  /** Called when `anomaly` sends an alert. */
+  readonly onRunaway?: () => void;
 };
 
-/**
- * A sweep affects decisions only under `resetAfterIdle`. Otherwise it only frees memory, so it runs less often for
- * speed.
- */
-const SWEEP_MS = { withIdle: 5_000, usual: 60_000 };
+type RunningCall = {
+  readonly allowed: AllowedCall;
+  readonly metered: SimulatedCharge;
+  readonly endMs: number;
+};
 
-/** How often running calls are charged for their time and tokens. */
-const CHARGE_MS = 1_000;
+/** A week has 120,000 sweeps, so each visits fewer keys than in a sidecar. */
+const BOUNDS = { ...DECIDER_BOUNDS, supportsShares: false, sweptAtOnce: 512 };
 
-/** All times refer to a virtual wall clock, which `runUntil` advances. */
+const ignore = (): void => undefined;
+
+/** A metric that nobody reads. */
+const UNCOUNTED = { at: () => new CounterSeries() };
+
+/** A simulation's policies have no rule that asks a person. */
+const askNobody = (): Promise<never> => Promise.reject(new Error('a simulation cannot request approvals'));
+
 export class SimulatedSidecar {
-  readonly #plan: SimulationPlan;
-  readonly #prices: Prices;
+  readonly time: VirtualTime;
+  readonly #options: SimulationOptions;
   readonly #meter: SimulatedMeter;
-  readonly #decider = new Decider(DECIDER_BOUNDS);
-  readonly #agenda = new Agenda<() => void>();
-  readonly #held = new Map<HeldCall, Attempt>();
-  readonly #running = new Map<
-    ReservationId,
-    { readonly metered: SimulatedCharge; readonly sinceMs: number }
-  >();
-  readonly #counted = new CountedCalls({ nowMs: () => this.#nowMs, wallMs: () => this.wallMs });
-  readonly #startMs: number;
-  readonly #hasCheaperModels: boolean;
-  #nowMs = 0;
-  #sweepAtMs = 0;
-  #toppedUpMs = 0;
+  readonly #context: AdmissionContext;
+  readonly #running = new Set<RunningCall>();
+  /** The running calls that are charged for their time. */
   #timedCalls = 0;
-  #isCharging = false;
+  /** How long the call that was denied last has waited. A denial itself does not say. */
+  #deniedAfter = AT_ONCE;
 
-  constructor(plan: SimulationPlan, prices: Prices, startMs: number) {
-    this.#plan = plan;
-    this.#prices = prices;
-    this.#meter = new SimulatedMeter(prices);
-    this.#startMs = startMs;
-    this.#hasCheaperModels = plan.limits.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
-    this.#decider.setWallClock(0, startMs);
-    this.#decider.apply(plan.limits, 0);
-  }
-
-  get wallMs(): number {
-    return this.#startMs + this.#nowMs;
-  }
-
-  /** Schedules an action after a delay. It runs after the calls that end at the same time. */
-  after(delayMs: number, action: () => void): void {
-    this.#agenda.add(this.#nowMs + delayMs, action);
-  }
-
-  /** Runs all events that are due until `wallMs`. Time never goes back. */
-  runUntil(wallMs: number): void {
-    const untilMs = wallMs - this.#startMs;
-    while (this.#nextMs() <= untilMs) this.#step();
-    this.#moveTo(untilMs);
+  constructor(options: SimulationOptions) {
+    const clock = new VirtualTime(options.startMs, () => this.#timedCalls > 0 || this.#isHolding());
+    const governor = new Governor(BOUNDS, clock, { timers: clock });
+    const parked = new ParkedCalls({ consult: askNobody, giveBack: askNobody }, clock, ignore);
+    const runaways = createRunawayWatch(governor, clock, options.onRunaway ?? ignore);
+    this.time = clock;
+    this.#options = options;
+    this.#meter = new SimulatedMeter(options.prices);
+    this.#context = {
+      governor,
+      clock,
+      admissions: new Admissions(governor, createSteps({ governor, clock, runaways, parked })),
+      observer: {
+        decided: ({ denial, waited }) => {
+          if (denial !== undefined) this.#deniedAfter = waited;
+        },
+        abandoned: ignore,
+        settled: ignore,
+      },
+      workload: { tenant: UNKNOWN, agent: UNKNOWN, agents: undefined, user: undefined, pod: UNKNOWN },
+      tools: new ToolMeter(),
+      nextDecisionId: () => '',
+    };
+    governor.apply(options.plan.policies);
+    clock.every(TOP_UP_INTERVAL_MS, () => this.#topUp());
   }
 
   /** The largest fraction of this limit that one key has used or reserved. */
   usedShare(rule: LimitRule): number {
-    const written = this.#decider.policySet?.rules.find(({ id }) => id === rule.id) ?? rule;
-    const standings = Array.from(
-      this.#decider.standingsByKey(written, this.#nowMs),
-      ({ standing }) => standing,
-    );
+    const { views } = this.#context.governor;
+    const written = views.rules.find(({ id }) => id === rule.id) ?? rule;
+    const standings = Array.from(views.standingsByKey(written), ({ standing }) => standing);
     return Math.max(0, ...standings.map(({ remaining, rule: { quota } }) => quota && 1 - remaining / quota));
   }
 
   /** Advances time until no call is held. */
   decideHeld(): void {
-    while (this.#held.size > 0) this.#step();
+    this.time.runWhile(() => this.#isHolding());
   }
 
-  /** A call arrives now. `decided` is called once, now or when time has moved on. */
+  /** A call arrives now. `decided` is called once, now or when time has advanced. */
   offer({ call, use }: SimulatedCall, caller: Caller, decided: (outcome: SimulatedOutcome) => void): void {
-    const given = { call: this.#plan.withKeys(call), use };
-    this.#topUp();
-    const attempt: Attempt = {
-      given,
-      caller,
-      decided,
-      arrivedMs: this.#nowMs,
-      countedBy: this.#counted.take(given.call)?.rules,
-      metered: this.#meter.open(given),
-      offers: [],
-      heldBy: undefined,
-      changedBy: undefined,
-    };
-    const denial = this.#plan.denialOf(given.call, this.wallMs);
-    if (denial !== undefined) {
-      this.#conclude(attempt, { kind: 'deny', denial });
-      return;
-    }
-    if (this.#hasCheaperModels && given.call.kind === 'LLM') this.#findOffers(attempt);
-    this.#decide(attempt);
-  }
-
-  #nextMs(): number {
-    return Math.min(this.#agenda.nextMs, this.#wakeMs());
-  }
-
-  /** Like a timer, this is never the current time: all calls that can be decided now are already decided. */
-  #wakeMs(): number {
-    return this.#held.size === 0
-      ? Number.POSITIVE_INFINITY
-      : Math.max(this.#nowMs + 1, Math.ceil(this.#decider.nextWakeMs()));
-  }
-
-  #step(): void {
-    this.#moveTo(this.#nextMs());
-    if (this.#agenda.nextMs <= this.#nowMs) this.#agenda.take()?.();
-    if (this.#held.size > 0) this.#topUp();
-    this.#wake();
-  }
-
-  #wake(): void {
-    let isFreed = false;
-    for (const { held, decision } of this.#decider.wake(this.#nowMs)) {
-      const attempt = this.#held.get(held);
-      if (attempt === undefined) throw new Error('a held call was decided that nobody waits for');
-      this.#held.delete(held);
-      const again = this.#chooseAgain(attempt);
-      if (again === undefined) this.#next(attempt, decision);
-      else {
-        if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, this.#nowMs);
-        this.#decide(again);
-        isFreed = true;
-      }
-    }
-    if (isFreed) this.#wake();
-  }
-
-  /** The call with the model that it would get now; undefined if it keeps its model. See sidecar/steps/cheaper-models.ts. */
-  #chooseAgain(attempt: Attempt): Attempt | undefined {
-    if (attempt.offers.length === 0) return undefined;
-    const fresh = { ...attempt, metered: this.#meter.open(attempt.given), changedBy: undefined };
-    this.#findOffers(fresh);
-    if (fresh.metered.call.model === attempt.metered.call.model) return undefined;
-    const preview = this.#decider.check(this.#toRequest(fresh, fresh.metered), this.#nowMs);
-    const isDeniedAgain = preview.kind === 'deny' && offersInsteadOf(preview.denial, fresh.offers).length > 0;
-    return attempt.changedBy !== undefined && isDeniedAgain ? undefined : fresh;
-  }
-
-  #moveTo(nowMs: number): void {
-    if (nowMs <= this.#nowMs) return;
-    const decider = this.#decider;
-    this.#nowMs = nowMs;
-    if (this.wallMs >= decider.wallClock.nextResetWallMs) decider.setWallClock(nowMs, this.wallMs);
-    if (nowMs < this.#sweepAtMs) return;
-    this.#sweepAtMs = nowMs + (decider.idle.isOn ? SWEEP_MS.withIdle : SWEEP_MS.usual);
-    // A sidecar renews the reservations of its open calls.
-    for (const reservation of this.#running.keys()) decider.reservations.renew(reservation, 1, nowMs);
-    decider.sweep(nowMs);
-    this.#counted.sweep();
-  }
-
-  #toRequest(
-    { caller, countedBy, arrivedMs }: Attempt,
-    { call, cost, metering, output }: SimulatedCharge,
-  ): DecideRequest {
-    const { isPatient, isHeldFirst, patienceMs, callerHash } = caller;
-    const maxHoldMs = Math.max(0, caller.maxHoldMs - (this.#nowMs - arrivedMs));
-    return {
+    const given = { call: this.#options.plan.withKeys(call), use };
+    const { turn, ...client } = caller;
+    const toRequest = ({ call, cost, metering, output }: SimulatedCharge): CallRequest => ({
       call,
       cost,
       metering,
       output,
-      countedBy,
-      maxHoldMs,
-      isPatient,
-      isHeldFirst,
-      patienceMs,
-      callerHash,
+      ...client,
+    });
+    const admission = new Admission(this.#context);
+    const submit = (): void => {
+      let metered = this.#meter.open(given);
+      const model: EditableModelCall = {
+        turn: turn && { ...turn, opening: 0, tool: undefined },
+        addNote: ignore,
+        priceOf: (name) => this.#options.prices.of(name),
+        withModel: (_, name) => {
+          const variant = this.#meter.open(given, name);
+          const use = (): void => {
+            metered = variant;
+          };
+          return { request: toRequest(variant), leastOutputTokens: 1, tier: undefined, use };
+        },
+      };
+      admission.submit({
+        requests: [toRequest(metered)],
+        model: call.kind === 'LLM' ? model : undefined,
+        readAgain: submit,
+        decided: (result) => {
+          if (result.kind === 'allowed') {
+            for (const allowed of result.allowed) decided(this.#run(allowed, metered, given));
+            return;
+          }
+          const rules = this.#context.governor.check(toRequest(metered)).chain?.rules ?? [];
+          decided({ kind: 'denied', denial: result.recorded.denial, rules, ...holdOf(this.#deniedAfter) });
+        },
+      });
     };
+    submit();
   }
 
-  #decide(attempt: Attempt): void {
-    this.#next(attempt, this.#decider.decide(this.#toRequest(attempt, attempt.metered), this.#nowMs));
+  #isHolding(): boolean {
+    return this.#context.admissions.held.size > 0;
   }
 
-  #next(attempt: Attempt, decision: Decision): void {
-    if (decision.kind === 'needs-owner') throw new Error('a simulation has no owners to ask');
-    if (decision.kind === 'hold') {
-      const { heldBy } = decision.held;
-      attempt.heldBy ??= heldBy && causeOfRule(heldBy);
-      this.#held.set(decision.held, attempt);
-    } else if (
-      decision.kind === 'deny' &&
-      this.#takeOffer(attempt, offersInsteadOf(decision.denial, attempt.offers))
-    )
-      this.#decide(attempt);
-    else this.#conclude(attempt, decision);
-  }
-
-  #conclude(attempt: Attempt, decision: FinalDecision): void {
-    const { given, metered, heldBy, decided } = attempt;
-    const heldMs = this.#nowMs - attempt.arrivedMs;
-    if (decision.kind === 'deny') {
-      const { chain } = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
-      decided({ kind: 'denied', denial: decision.denial, rules: chain?.rules ?? [], heldMs, heldBy });
-      return;
-    }
-    const { rules, capped } = decision.chain;
-    const cap = decision.cap?.tokens;
-    const cutter =
-      cap !== undefined && cap < (given.use.usage?.outputTokens ?? 0) ? rules[capped[0] ?? 0] : undefined;
-    const changedBy = attempt.changedBy ?? (cutter && causeOfRule(cutter));
-    // The log has no arguments, so a later tool call is matched with the model's request by its name alone.
-    if (given.call.isFromModel) this.#counted.remember({ ...given.call, args: {} }, rules);
-    this.#run(attempt, decision);
-    decided({ kind: 'allowed', rules, heldMs, heldBy, changedBy, costMicros: metered.costMicros(cap) });
-  }
-
-  #run(
-    { given, metered }: Attempt,
-    { reservation, chain, cap }: Extract<FinalDecision, { kind: 'allow' }>,
-  ): void {
-    const { durationMs } = given.use;
+  /** Lets an allowed call run for its duration, and then settles it. */
+  #run(allowed: AllowedCall, metered: SimulatedCharge, { use }: SimulatedCall): SimulatedOutcome {
+    const { chain, decided } = allowed;
+    const { outputCap, modelChange, waited } = decided;
+    const costMicros = metered.costMicros(outputCap);
+    const running = { allowed, metered, endMs: this.time.nowMs() + use.durationMs };
     const timed = chain.timed.length > 0 ? 1 : 0;
     this.#timedCalls += timed;
-    this.#running.set(reservation, { metered, sinceMs: this.#nowMs });
-    this.after(durationMs, () => {
-      this.#running.delete(reservation);
+    this.#running.add(running);
+    this.#keepReserved(running);
+    this.time.respondAfter(use.durationMs, () => {
+      this.#running.delete(running);
       this.#timedCalls -= timed;
-      this.#decider.settle(reservation, metered.end(cap?.tokens), this.#nowMs);
+      allowed.settle({
+        actual: metered.end(outputCap),
+        outcome: 'complete',
+        status: 200,
+        failure: undefined,
+        usage: use.usage,
+        spendMicros: costMicros,
+        estimated: false,
+        estimateError: undefined,
+      });
     });
-    this.#chargeSoon();
+    const isCut = outputCap !== undefined && outputCap < (use.usage?.outputTokens ?? 0);
+    const cutter = isCut ? chain.rules[chain.capped[0] ?? 0] : undefined;
+    const changedBy = modelChange
+      ? { policy: modelChange.policy, limit: modelChange.limit }
+      : cutter && causeOfRule(cutter);
+    return { kind: 'allowed', rules: chain.rules, changedBy, costMicros, ...holdOf(waited) };
   }
 
-  /**
-   * Charges running calls up to the last whole second. A sidecar does this every second; here it is done only before a
-   * decision.
-   */
   #topUp(): void {
-    const atMs = this.#nowMs - (this.#nowMs % CHARGE_MS);
-    if (atMs === this.#toppedUpMs) return;
-    this.#toppedUpMs = atMs;
-    for (const [reservation, { metered, sinceMs }] of this.#running) {
-      const progress = sinceMs < atMs ? metered.progress?.(atMs - sinceMs) : undefined;
+    for (const running of this.#running) {
+      const { allowed, metered } = running;
+      const progress = metered.progress?.(allowed.ranMs, allowed.decided.outputCap);
       if (progress === undefined) continue;
       const { used, held } = progress;
-      this.#decider.topUp(
-        reservation,
-        actualOf({ kind: 'used', ...used }),
-        this.#nowMs,
-        actualOf({ kind: 'used', ...held }),
-      );
+      allowed.topUp(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
+      this.#keepReserved(running);
     }
   }
 
-  #chargeSoon(): void {
-    if (this.#isCharging || this.#timedCalls === 0) return;
-    this.#isCharging = true;
-    this.after(CHARGE_MS, () => {
-      this.#isCharging = false;
-      this.#decider.chargeRunning(this.#nowMs);
-      this.#chargeSoon();
-    });
+  /** A sidecar renews a reservation every second. Here ticks are skipped, so it must last until the call ends. */
+  #keepReserved({ allowed, endMs }: RunningCall): void {
+    allowed.expireAfter(endMs - this.time.nowMs() + 1);
   }
+}
 
-  /** See sidecar/steps/cheaper-models.ts. */
-  #findOffers(attempt: Attempt): void {
-    const preview = this.#decider.check(this.#toRequest(attempt, attempt.metered), this.#nowMs);
-    const { chain } = preview;
-    if (chain === undefined || (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')) return;
-    attempt.offers = offersFor(attempt.given.call.model, chain.rules, (at) =>
-      this.#decider.standings.spentPercent(chain, at),
-    );
-    this.#takeOffer(attempt, attempt.offers.filter(isDue));
-  }
+/** Its quarantines are kept in memory. One is enough, because a simulation has at most one runaway. */
+function createRunawayWatch({ active }: Governor, clock: VirtualTime, onEvent: () => void): RunawayWatch {
+  return new RunawayWatch({
+    clock,
+    active,
+    onEvent,
+    reported: undefined,
+    metrics: { runawayCalls: UNCOUNTED, creeps: UNCOUNTED },
+    stops: {
+      mayQuarantine: true,
+      toResume: () => '',
+      quarantine: (quarantine) => {
+        const stop = toQuarantineAction(quarantine, undefined, clock.wallMs());
+        active.setStops('runaways', [stop]);
+        return stop;
+      },
+    },
+  });
+}
 
-  /**
-   * Switches the call to the first offered model that is cheaper than its current one, fits the call, and is not
-   * forbidden.
-   */
-  #takeOffer(attempt: Attempt, offers: readonly ModelOffer[]): boolean {
-    const { call, use } = attempt.given;
-    for (const offer of offers) {
-      const [price, asked, last] = [offer.with, call.model, attempt.metered.call.model].map((model) =>
-        this.#prices.of(model),
-      );
-      const needs = {
-        inputTokens: use.usage ? wholeInputTokens(use.usage) : 0,
-        leastOutputTokens: 1,
-        tier: undefined,
-      };
-      if (!price || !asked || !last || !isCheaper(price, last) || !canTake(price, asked, needs)) continue;
-      const metered = this.#meter.open(attempt.given, offer.with);
-      const preview = this.#decider.check(this.#toRequest(attempt, metered), this.#nowMs);
-      if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class)) continue;
-      attempt.metered = metered;
-      attempt.changedBy = causeOfRule(offer.rule);
-      return true;
-    }
-    return false;
-  }
+/** Runaways are held before any limit is checked, so that cause comes first. */
+function holdOf({ heldMs, heldBy, heldFor }: Waited): { heldMs: number; heldBy: OutcomeCause | undefined } {
+  return {
+    heldMs,
+    heldBy: heldFor ? causeOfField(heldFor.policy, 'anomaly') : heldBy && causeOfRule(heldBy),
+  };
 }

@@ -10,6 +10,7 @@ import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Match } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { isInScope } from '../policy/tenant-scope.ts';
 import { matchesAgent, matchesAny, matchesValue } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
@@ -125,7 +126,8 @@ export class ChainCache {
 
   #toChain(rules: readonly LimitRule[], call: Call, nowMs: number): Chain {
     const forbidding = this.#restrictions.filter(
-      ({ covers, condition }) => covers(call) && condition?.(call) !== false,
+      ({ rule, covers, condition }) =>
+        isInScope(rule, call.tenant) && covers(call) && condition?.(call) !== false,
     );
     const slots = rules.map((rule) => this.#keys.slotOf(rule, call, nowMs));
     return {
@@ -161,7 +163,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   // The model also marks a call as unreadable.
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
-  if (rules.some(({ countsTenant }) => countsTenant !== undefined)) parts.add('tenant');
+  if ([...rules, ...tools].some(({ appliesToTenant }) => appliesToTenant !== undefined)) parts.add('tenant');
   if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];
@@ -175,7 +177,7 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> 
 function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, call.isWrapper ? 'Named' : rule.agentTools))
     return false;
-  if (rule.countsTenant?.(call.tenant) === false) return false;
+  if (!isInScope(rule, call.tenant)) return false;
   const { agents, kinds, tools, models, upstreams } = rule.match;
   // A limit applies if the model is unknown. Otherwise an unreadable route would bypass it.
   const isUnreadable = call.model === UNREADABLE_MODEL;

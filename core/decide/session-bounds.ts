@@ -4,6 +4,7 @@ import type { Call } from '../call/call.ts';
 import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
+import { isInScope } from '../policy/tenant-scope.ts';
 import { RecentTable } from '../runaways/recent-table.ts';
 
 /** The start time is kept for at least this many sessions: those that called last, whether denied or not. */
@@ -24,8 +25,9 @@ export class SessionBounds {
     if (call.isFromModel === true) return undefined;
     const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
-    for (const { policy, mode: own, maxSubagentDepth = depth, maxAgeMs } of rules) {
-      if (own !== mode) continue;
+    for (const rule of rules) {
+      if (rule.mode !== mode || !isInScope(rule, call.tenant)) continue;
+      const { policy, maxSubagentDepth = depth, maxAgeMs } = rule;
       if (depth > maxSubagentDepth) {
         const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
         return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
@@ -39,9 +41,12 @@ export class SessionBounds {
   }
 }
 
-/** Includes agent and verified user, so that a caller cannot age another's session by using its id first. */
-function keyOf({ agent, user, userVerified, session }: Call): string {
-  return `${agent}\n${userVerified ? user : ''}\n${session}`;
+/**
+ * Includes agent and verified user, so that a caller cannot age another's session by using its id first. Namespace and
+ * pod differ only in a simulation, which plays the calls of many processes.
+ */
+function keyOf({ tenant, pod, agent, user, userVerified, session }: Call): string {
+  return `${tenant}\n${pod}\n${agent}\n${userVerified ? user : ''}\n${session}`;
 }
 
 function denySession(reason: Reason, policy: PolicyName, numbers: string): Denial {

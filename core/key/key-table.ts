@@ -31,6 +31,8 @@ export type KeyBounds = {
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
+  /** The most keys of one rule that a sweep visits. Default: SWEPT_AT_ONCE. */
+  readonly sweptAtOnce?: number;
 };
 
 /**
@@ -235,10 +237,11 @@ export class KeyTable {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
     this.#withheld.release();
+    const { sweptAtOnce = SWEPT_AT_ONCE } = this.#bounds;
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
       const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);
-      for (const trust of TRUSTS) this.#sizes[trust] -= keys.pools[trust].sweep(forget, SWEPT_AT_ONCE);
+      for (const trust of TRUSTS) this.#sizes[trust] -= keys.pools[trust].sweep(forget, sweptAtOnce);
       if (!keys.live && TRUSTS.every((trust) => keys.pools[trust].isEmpty)) this.#rules.delete(id);
     }
     if (this.#buckets.size < before) this.generation += 1;

@@ -23,10 +23,11 @@ import type {
 import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
 import type { Stop } from './stop-rule.ts';
 import { isLogged } from './strict.ts';
+import type { TenantScope } from './tenant-scope.ts';
 import { holdsFor, type LabelSet, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** One rate, budget or `max` of a limit, with one bucket per key. A limit with two rates makes two rules. */
-export type LimitRule = {
+export type LimitRule = TenantScope & {
   /**
    * Identifies the rule's buckets, without the key values: policy, limit name, unit, `per`, and window or period. Rules
    * with the same id in two revisions of a policy share buckets, so editing the numbers keeps the usage. For an edited
@@ -78,17 +79,13 @@ export type LimitRule = {
   readonly spansClusters?: true;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
-  /**
-   * Selects the namespaces whose calls the rule counts, if one decider serves many, as in a simulation. Default: all.
-   */
-  readonly countsTenant?: (tenant: string) => boolean;
 };
 
 /** `rule` has the id of the written rule, and so its buckets, but another `shape` and `quota`, and no overrides. */
 export type RuleOverride = Pick<Override, 'key' | 'untilMs'> & { readonly rule: LimitRule };
 
 /** The session bounds of one policy. */
-export type SessionRule = Sessions & { readonly policy: PolicyName; readonly mode: Mode };
+export type SessionRule = Sessions & TenantScope & { readonly policy: PolicyName; readonly mode: Mode };
 
 /** The policy that a rule comes from. */
 export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule): PolicyName {
@@ -99,18 +96,19 @@ export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule):
 export type ToolRule = Pick<
   Policy,
   'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
-> & {
-  /** Undefined for a ClusterRateLimitPolicy. */
-  readonly namespace: string | undefined;
-  readonly policy: string;
-  readonly revision: number;
-  readonly restricted: readonly string[];
-  readonly allowed: readonly string[] | undefined;
-  readonly agentTools: AgentTools;
-  /** If true, tools that the policy denies by name are removed from model requests. */
-  readonly hides: boolean;
-  readonly shadow: boolean;
-};
+> &
+  TenantScope & {
+    /** Undefined for a ClusterRateLimitPolicy. */
+    readonly namespace: string | undefined;
+    readonly policy: string;
+    readonly revision: number;
+    readonly restricted: readonly string[];
+    readonly allowed: readonly string[] | undefined;
+    readonly agentTools: AgentTools;
+    /** If true, tools that the policy denies by name are removed from model requests. */
+    readonly hides: boolean;
+    readonly shadow: boolean;
+  };
 
 /** Everything that applies to one agent process, ready to enforce. Immutable. */
 export type PolicySet = {

@@ -1,6 +1,7 @@
 // The definition of a stop, made by a policy or a person. `core/stops/` enforces it.
 
 import type { PolicyName } from '../denial/denial.ts';
+import type { TenantScope } from './tenant-scope.ts';
 
 /**
  * The parts that a target may name. `runaway` is the id of a detected runaway, not a glob. `key` has globs for custom
@@ -14,7 +15,7 @@ export type StopTarget = { readonly [Part in (typeof TARGET_PARTS)[number]]?: st
 /** The longest reason, in characters, that fits into a denial. */
 export const MAX_REASON_LENGTH = 120;
 
-export type Stop = {
+export type Stop = TenantScope & {
   readonly target: StopTarget;
   /** By the wall clock; Infinity if the stop has no end. */
   readonly untilMs: number;

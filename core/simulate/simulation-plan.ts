@@ -1,23 +1,12 @@
 // Policies as a simulation enforces them: without mode Shadow, and without rules that need data that a log lacks.
 
 import { type Call, type CustomValues, UNKNOWN } from '../call/call.ts';
-import { denyRestricted } from '../decide/deny.ts';
-import { SessionBounds } from '../decide/session-bounds.ts';
-import type { Denial } from '../denial/denial.ts';
-import {
-  type PolicySet,
-  planPolicySet,
-  planStops,
-  type Reach,
-  type SessionRule,
-  selects,
-} from '../policy/plan.ts';
-import type { Limit, Policy } from '../policy/policy.ts';
-import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
+import type { Limit, OnLimit, Policy } from '../policy/policy.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
-import { denyStopped, findStop } from '../stops/stop.ts';
+import { type AnomalyPlan, planAnomaly } from '../runaways/anomaly-plan.ts';
 
 /** The labels that a simulation knows of an agent. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };
@@ -36,7 +25,13 @@ export function lackOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
 
-/** The policy in mode Enforce, for agents with any labels, with only the rules that a simulation can evaluate. */
+/** What `action: Ask` does when nobody answers. */
+const UNASKED: OnLimit = { kind: 'Hold', maxWaitMs: undefined };
+
+/**
+ * The policy in mode Enforce, for agents with any labels, with only the rules that a simulation can evaluate. It asks
+ * nobody for approval.
+ */
 export function toJudged(policy: Policy): Policy {
   return {
     ...policy,
@@ -45,8 +40,13 @@ export function toJudged(policy: Policy): Policy {
     namespaceSelector: policy.namespaceSelector.filter(({ key }) => key === NAMESPACE_NAME_LABEL),
     limits: policy.limits
       .filter((limit) => lackOf(limit) === undefined)
-      .map((limit) => ({ ...limit, mode: 'Enforce' })),
+      .map((limit) => ({
+        ...limit,
+        mode: 'Enforce',
+        onLimit: limit.onLimit.kind === 'Ask' ? UNASKED : limit.onLimit,
+      })),
     restrictedCalls: policy.restrictedCalls.filter(({ when }) => unloggedIn(when) === undefined),
+    requireApproval: undefined,
     adaptive: undefined,
   };
 }
@@ -56,73 +56,48 @@ export function holdsIn(policy: Policy, tenant: string, reach: Reach): boolean {
   return selects(policy, { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: tenant } }, reach);
 }
 
-/** The rules of one policy that deny calls regardless of limits. */
-type Bans = {
-  readonly isFor: (tenant: string) => boolean;
-  readonly stops: readonly Stop[];
-  readonly sessions: readonly SessionRule[];
-  readonly bounds: SessionBounds;
-  readonly restrictions: readonly Restriction[];
-};
+/**
+ * Where a simulation's calls come from. An invented agent calls no tools, has no subagents, and declares what it
+ * repeats.
+ */
+export type Traffic = 'logged' | 'invented';
 
 /** One set of rules for the calls of all sidecars and namespaces. */
 export class SimulationPlan {
-  /** The limits, in the form that a decider takes. */
-  readonly limits: PolicySet;
-  readonly #bans: readonly Bans[];
+  /** In the form that a sidecar's governor takes. */
+  readonly policies: PolicySet & {
+    readonly stops: readonly Stop[];
+    readonly anomaly: AnomalyPlan | undefined;
+  };
   readonly #missing: CustomValues | undefined;
 
   /** With `reach` `process`, a policy also applies outside its namespace. */
-  constructor(policies: readonly Policy[], reach: Reach) {
-    const plans = policies.map(toJudged).map((policy) => {
+  constructor(policies: readonly Policy[], reach: Reach, traffic: Traffic) {
+    const judged = policies.map(toJudged);
+    const plans = judged.map((policy) => {
       const forAll = [{ ...policy, namespaceSelector: EVERYTHING }];
       const { rules, tools, sessions = [] } = planPolicySet(forAll, NO_LABELS, 1);
-      const isFor = (tenant: string): boolean => holdsIn(policy, tenant, reach);
-      return {
-        rules: rules.map((rule) => ({ ...rule, countsTenant: isFor })),
-        isFor,
-        stops: planStops(forAll, NO_LABELS, 1, 'process'),
-        sessions,
-        bounds: new SessionBounds(),
-        restrictions: tools.flatMap(restrictionsOf).filter(({ readsArgs }) => readsArgs !== true),
-      };
+      const appliesToTenant = (tenant: string): boolean => holdsIn(policy, tenant, reach);
+      const scoped = <Rule>(all: readonly Rule[]): Rule[] =>
+        all.map((rule) => ({ ...rule, appliesToTenant }));
+      const stops = planStops(forAll, NO_LABELS, 1, 'process');
+      return { rules: scoped(rules), tools: scoped(tools), sessions: scoped(sessions), stops: scoped(stops) };
     });
-    this.limits = { revision: 1, rules: plans.flatMap(({ rules }) => rules), tools: [] };
+    this.policies = {
+      revision: 1,
+      rules: plans.flatMap(({ rules }) => rules),
+      tools: plans.flatMap(({ tools }) => tools),
+      sessions: plans.flatMap(({ sessions }) => sessions),
+      stops: plans.flatMap(({ stops }) => stops),
+      // Runaways are found in prompts, which a log does not have.
+      anomaly: traffic === 'invented' ? planAnomaly(judged, NO_LABELS, 1, reach) : undefined,
+    };
     const parts = policies.flatMap(({ customParts = [] }) => customParts);
     this.#missing = parts.length === 0 ? undefined : Object.fromEntries(parts.map((part) => [part, UNKNOWN]));
-    this.#bans = plans.filter(
-      ({ stops, sessions, restrictions }) => stops.length + restrictions.length + sessions.length > 0,
-    );
   }
 
   /** The call with a value for each custom part of these policies, as a sidecar gives it. */
   withKeys(call: Call): Call {
     return this.#missing === undefined ? call : { ...call, keys: { ...this.#missing, ...call.keys } };
   }
-
-  /** Records the arrival of a call. Returns its denial if it is denied before limits are checked. */
-  denialOf(call: Call, wallMs: number): Denial | undefined {
-    let denial: Denial | undefined;
-    for (const bans of this.#bans) {
-      if (!bans.isFor(call.tenant)) continue;
-      if (bans.sessions.length > 0) bans.bounds.begin(call, wallMs);
-      denial ??= denialBy(bans, call, wallMs);
-    }
-    return denial;
-  }
-}
-
-function denialBy(
-  { stops, sessions, bounds, restrictions }: Bans,
-  call: Call,
-  wallMs: number,
-): Denial | undefined {
-  const stop = findStop(stops, call, wallMs);
-  if (stop !== undefined) return denyStopped(stop, 'STOPPED');
-  const restriction = restrictions.find(
-    ({ covers, condition }) => covers(call) && condition?.(call) !== false,
-  );
-  return (
-    bounds.denialOf(call, sessions, 'Enforce', wallMs) ?? (restriction && denyRestricted(restriction, call))
-  );
 }

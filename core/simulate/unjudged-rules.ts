@@ -3,7 +3,7 @@
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
 import { NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
-import { lackOf, unloggedIn } from './simulation-plan.ts';
+import { lackOf, type Traffic, unloggedIn } from './simulation-plan.ts';
 
 export type UnjudgedRule = {
   readonly policy: string;
@@ -12,12 +12,6 @@ export type UnjudgedRule = {
   /** One sentence. */
   readonly why: string;
 };
-
-/**
- * Where a simulation's calls come from. An invented agent calls no tools, has no subagents, and declares what it
- * repeats.
- */
-export type Traffic = 'logged' | 'invented';
 
 type Part = readonly [rule: string, isThere: (policy: Policy) => boolean, why: string];
 

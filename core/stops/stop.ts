@@ -6,6 +6,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
+import { isInScope } from '../policy/tenant-scope.ts';
 import { matchesAgent, matchesGlob } from '../policy/value/glob.ts';
 import { coversKeys } from './key-globs.ts';
 
@@ -20,6 +21,7 @@ export function findStop(
   for (const stop of stops) {
     const { runaway } = stop.target;
     if (runaway !== undefined && runaways?.includes(runaway) !== true) continue;
+    if (!isInScope(stop, call.tenant)) continue;
     if (stop.untilMs > (found?.untilMs ?? wallMs) && reaches(stop.target, call)) found = stop;
   }
   return found;

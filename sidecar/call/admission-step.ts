@@ -103,7 +103,7 @@ export type AdmittedContent = {
 /** A model call whose body was parsed. */
 export interface EditableModelCall {
   /** Undefined unless runaways are detected and the request has a history. */
-  readonly turn: ReadTurn | undefined;
+  readonly turn: Omit<ReadTurn, 'withNote'> | undefined;
   /** Adds a note for the model. The step must return `rewritten`. */
   addNote(note: string): void;
   /** Undefined if the model has no price at this upstream. */

@@ -7,6 +7,7 @@
 import type { Preview } from '../../core/decide/decision.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import type { Timer } from '../../lib/runtime/timers.ts';
 import type { Fields } from '../transport/http1/fields.ts';
 import type {
   AdmissionStep,
@@ -44,7 +45,7 @@ export type SubmittedCalls = AdmittedContent & {
 /** The one open wait of a request. */
 type Wait = Extract<Objection, { kind: 'wait' }> & {
   readonly run: StepRun;
-  readonly timer: NodeJS.Timeout | undefined;
+  readonly timer: Timer | undefined;
   sinceMs: number;
 };
 
@@ -219,10 +220,10 @@ export class Admission implements OpenAdmission {
   }
 
   #hold(run: StepRun, wait: Extract<Objection, { kind: 'wait' }>): void {
-    const { clock, admissions } = this.#context;
-    if (this.#wait?.run === run) clearTimeout(this.#wait.timer);
+    const { clock, admissions, governor } = this.#context;
+    if (this.#wait?.run === run) this.#wait.timer?.cancel();
     else this.#endWait();
-    const timer = wait.forMs === undefined ? undefined : setTimeout(() => this.wake(), wait.forMs);
+    const timer = wait.forMs === undefined ? undefined : governor.timers.after(wait.forMs, () => this.wake());
     this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
     admissions.held.add(this);
     if (wait.waitsFor !== 'lookup') this.#release(wait.waitsFor === 'limit');
@@ -245,7 +246,7 @@ export class Admission implements OpenAdmission {
     this.#countWait();
     this.#wait = undefined;
     this.#context.admissions.held.delete(this);
-    clearTimeout(wait.timer);
+    wait.timer?.cancel();
     wait.run.cancel?.();
   }
 

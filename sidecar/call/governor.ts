@@ -17,6 +17,7 @@ import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { PROCESS_TIMERS, type Timer, type Timers } from '../../lib/runtime/timers.ts';
 import { ActiveRules, type PlannedPolicies } from './active-rules.ts';
 import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
@@ -30,8 +31,13 @@ import { type Hold, WaitingCalls } from './waiting-calls.ts';
 /** `supportsShares`: lease shares of shared limits instead of reserving each call (docs/project/lease-design.md). */
 export type GovernorBounds = DeciderBounds & { readonly supportsShares?: boolean };
 
-/** What a governor is connected to. `shared` is required if a policy has limits that several sidecars share. */
-type GovernorPorts = UseStorage & { readonly shared?: SharedLimits | undefined };
+/** What a governor is connected to. */
+type GovernorPorts = UseStorage & {
+  /** Required if a policy has limits that several sidecars share. */
+  readonly shared?: SharedLimits | undefined;
+  /** They must follow the governor's clock. Default: those of the process. */
+  readonly timers?: Timers;
+};
 
 /** How often overdue reservations are settled and full buckets evicted. */
 const SWEEP_INTERVAL_MS = 5_000;
@@ -46,6 +52,8 @@ export class Governor {
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
+  /** For everything that waits on the way to a decision. */
+  readonly timers: Timers;
 
   readonly #clock: Clock;
   readonly #decider: Decider<SidecarShares>;
@@ -56,25 +64,26 @@ export class Governor {
   readonly #adaptive: AdaptiveLimits;
   readonly #delegatedPolicies = new DelegatedPolicies();
 
-  readonly #sweepTimer: NodeJS.Timeout;
-  readonly #chargeTimer: NodeJS.Timeout;
-  #adaptTimer: NodeJS.Timeout | undefined;
+  readonly #sweepTimer: Timer;
+  readonly #chargeTimer: Timer;
+  #adaptTimer: Timer | undefined;
 
   constructor(bounds: GovernorBounds, clock: Clock, ports: GovernorPorts = {}) {
     this.#clock = clock;
+    this.timers = ports.timers ?? PROCESS_TIMERS;
     this.#owners = ports.shared;
     this.#decider = new Decider(bounds, pastOf(ports), bounds.supportsShares ? SidecarShares : undefined);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
     this.#persistence = new UsePersistence(clocked, ports);
-    this.#waiting = new WaitingCalls(clocked, this.#persistence, ports.shared);
+    this.#waiting = new WaitingCalls(clocked, this.timers, this.#persistence, ports.shared);
     this.countedCalls = new CountedCalls(clock);
     this.active = new ActiveRules(clock);
     this.views = new LimitViews(clocked);
     this.#adaptive = new AdaptiveLimits(this.#decider);
     this.adaptive = this.#adaptive;
-    this.#sweepTimer = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS).unref();
-    this.#chargeTimer = setInterval(() => this.#chargeRunning(), CHARGE_INTERVAL_MS).unref();
+    this.#sweepTimer = this.timers.every(SWEEP_INTERVAL_MS, () => this.#sweep());
+    this.#chargeTimer = this.timers.every(CHARGE_INTERVAL_MS, () => this.#chargeRunning());
   }
 
   // Deciding
@@ -177,8 +186,8 @@ export class Governor {
     this.#persistence.loadShared();
     // This applies the policies to the decider too.
     this.#adaptive.apply(planned, this.#now());
-    clearInterval(this.#adaptTimer);
-    if (this.#adaptive.isOn) this.#adaptTimer = setInterval(() => this.#adapt(), STEP_MS).unref();
+    this.#adaptTimer?.cancel();
+    if (this.#adaptive.isOn) this.#adaptTimer = this.timers.every(STEP_MS, () => this.#adapt());
     this.active.setPolicies(planned);
     this.#waiting.wake();
   }
@@ -203,9 +212,9 @@ export class Governor {
   /** Stops the timers and saves the exact use. Give up all held calls first. */
   close(): void {
     this.#persistence.saveExactly();
-    clearInterval(this.#sweepTimer);
-    clearInterval(this.#chargeTimer);
-    clearInterval(this.#adaptTimer);
+    this.#sweepTimer.cancel();
+    this.#chargeTimer.cancel();
+    this.#adaptTimer?.cancel();
     this.#waiting.close();
   }
 

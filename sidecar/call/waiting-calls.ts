@@ -12,6 +12,7 @@ import { UNSENT } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Timer, Timers } from '../../lib/runtime/timers.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 import type { SharedGrant, SharedLimits } from './shared-limits.ts';
 import type { UsePersistence } from './use-persistence.ts';
@@ -40,22 +41,25 @@ export class WaitingCalls {
   readonly #decider: Decider;
   readonly #clock: Clock;
   readonly #deciderClock: DeciderClock;
+  readonly #timers: Timers;
   readonly #persistence: UsePersistence;
   readonly #owners: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** What owners have reserved for open calls. */
   readonly #grants = new Map<ReservationId, readonly SharedGrant[]>();
-  #wakeTimer: NodeJS.Timeout | undefined;
+  #wakeTimer: Timer | undefined;
   #wakeState: 'idle' | 'waking' | 'due' = 'idle';
 
   constructor(
     { decider, clock, deciderClock }: ClockedDecider,
+    timers: Timers,
     persistence: UsePersistence,
     owners: SharedLimits | undefined,
   ) {
     this.#decider = decider;
     this.#clock = clock;
     this.#deciderClock = deciderClock;
+    this.#timers = timers;
     this.#persistence = persistence;
     this.#owners = owners;
   }
@@ -116,7 +120,7 @@ export class WaitingCalls {
 
   /** Stops the timer. */
   close(): void {
-    clearTimeout(this.#wakeTimer);
+    this.#wakeTimer?.cancel();
   }
 
   /** Concludes a waiting call with this decision, or lets it wait for the next thing. */
@@ -194,10 +198,10 @@ export class WaitingCalls {
   }
 
   #scheduleWake(): void {
-    clearTimeout(this.#wakeTimer);
+    this.#wakeTimer?.cancel();
     const waitMs = this.#decider.nextWakeMs() - this.#deciderClock.nowMs();
     if (waitMs === Number.POSITIVE_INFINITY) return;
     const mostMs = this.#persistence.isShared ? POLL_INTERVAL_MS : Number.POSITIVE_INFINITY;
-    this.#wakeTimer = setTimeout(() => this.wake(), Math.max(1, Math.min(waitMs, mostMs)));
+    this.#wakeTimer = this.#timers.after(Math.max(1, Math.min(waitMs, mostMs)), () => this.wake());
   }
 }

@@ -56,7 +56,7 @@ const LAST_RESPONSES_MS = 1_000;
 const KEEP_ALIVE_MS = 65_000;
 
 /** How often the reservations of open calls are topped up. */
-const TOP_UP_INTERVAL_MS = 1_000;
+export const TOP_UP_INTERVAL_MS = 1_000;
 
 /** Serves one sidecar's HTTP port. */
 export class HttpProxy {

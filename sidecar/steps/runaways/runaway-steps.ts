@@ -8,6 +8,7 @@ import type { HashedCall, Lineage } from '../../../core/runaways/runaway-rules.t
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type {
   AdmissionStep,
+  EditableModelCall,
   Objection,
   OpenAdmission,
   PendingCall,
@@ -15,7 +16,6 @@ import type {
 } from '../../call/admission-step.ts';
 import type { SettledCall } from '../../call/call-observer.ts';
 import type { HoldCause } from '../../call/waited.ts';
-import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
@@ -198,7 +198,7 @@ class JudgedRetry implements StepRun {
 }
 
 /** A model call as the runaway rules see it. Client-supplied ids group calls only within one agent and user. */
-function toHashed({ request: { call } }: PendingCall, turn: ReadTurn | undefined): HashedCall {
+function toHashed({ request: { call } }: PendingCall, turn: EditableModelCall['turn']): HashedCall {
   const lineage = lineageOf(call);
   const caller = lineage?.agent ?? hashOfSession(call);
   return {

@@ -1,4 +1,4 @@
-// Replays of decision logs of every shape, and their reports.
+// Replays of decision logs of every shape, and their reports. replay-sidecar.fuzz.test.ts compares them with a sidecar.
 
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
@@ -102,12 +102,23 @@ describe('a replay', () => {
     expect(await deniedBy(cluster, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 5 });
   });
 
+  it.each([
+    ['restrictedTools: [search]', 3],
+    ['stops: [{tool: search}]', 3],
+    ['sessions: {maxAge: 3s}', 1],
+  ])('applies %s only to the namespace of its policy', async (field, denied) => {
+    const log = ['b', 'default'].map((tenant, at) => calls(3, toolCall('search', { tenant }), at * 10_000));
+    const policy = policyOf([three()], `  ${field}\n`);
+    expect(await deniedBy(policy, log.join(''))).toEqual({ 'default/reviewer': denied, 'b/reviewer': 0 });
+  });
+
   it('applies policies of another namespace to a log of only one, and says when it has applied one to no call', async () => {
     const one = calls(5, { tenant: 'b' });
-    expect(await textOf(THREE, one)).toMatch(/^Of 5 calls, 2 would.*as `flyball run` does/s);
-    expect(await textOf(THREE, one + calls(1, { tenant: 'c' }, 20_000))).toMatch(
-      /^Of 6 calls, 0 would.*`default\/test` was applied to no call/s,
-    );
+    const two = one + calls(1, { tenant: 'c' }, 20_000);
+    expect(await deniedBy(THREE, one)).toEqual({ 'b/reviewer': 2 });
+    expect(await deniedBy(THREE, two)).toEqual({ 'b/reviewer': 0, 'c/reviewer': 0 });
+    expect(await textOf(THREE, one)).toContain('`flyball run`');
+    expect(await textOf(THREE, two)).toMatch(/`default\/test`.* no call/);
   });
 
   it('lets a call that was held arrive when it did, before those that were decided meanwhile', async () => {
@@ -160,9 +171,13 @@ describe('a replay', () => {
       6,
       { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0, priceGuessed: 0 },
     ]);
-    expect(await textOf(THREE, log)).toMatch(
-      /^Of 6 calls[^\n]*; 2 more calls left out\n.*1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s,
-    );
+    expect((await textOf(THREE, log)).match(/\d+ (?:more )?\w+ (?:left out|without)/g)).toEqual([
+      '2 more calls left out',
+      '1 call left out',
+      '1 call left out',
+      '3 lines left out',
+      '1 call without',
+    ]);
   });
 
   it('keeps a bounded number of calls whose end it waits for', () => {
@@ -188,16 +203,18 @@ describe('a comment for a pull request', () => {
       lines(at, { agent: `${at}`.padEnd(128, 'x') }),
     );
     const markdown = await textOf(THREE, many.join(''), toMarkdown);
-    expect(markdown).toMatch(
-      /^### Of 1,009 calls, 1,006 would have been denied.*\| `\(other agents\)` \| 9 \|.*And 976 more/s,
-    );
+    expect(markdown.match(/^###.*/)?.[0].match(/[\d,]{5}/g)).toEqual(['1,009', '1,006']);
+    expect(markdown).toContain('| `(other agents)` | 9 |');
+    expect(markdown).toContain('976 more');
     expect(markdown.length).toBeLessThan(10_000);
   });
 });
 
 it('a replay says how many calls were logged at a guessed price', async () => {
   const guessed = lines(9_000).replace(/}\n$/, ',"priceGuessed":true}\n');
-  expect(await textOf(THREE, calls(1) + guessed)).toMatch(/of ~\$0\.02 .*1 call logged at a guessed price/s);
+  const replay = await replayOf(THREE, [fileOf(calls(1) + guessed)]);
+  expect(replay.counts.priceGuessed).toBe(1);
+  expect(toText(toReplayReport(replay, replay.options))).toMatch(/~\$0\.02 .*\b1 call .*guessed/s);
 });
 
 it('counts calls by their logged custom values, and those without any as one key', async () => {

@@ -5,6 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { text } from 'node:stream/consumers';
 import { vi } from 'vitest';
+import { readLogLines } from '../../../sidecar/observe/records/log-file.ts';
+import type { DecisionLine, SettleLine } from '../../../sidecar/observe/records/log-line.ts';
 import { everyUpstream } from '../../sidecar/front-ends/http/scripted-upstream.ts';
 import { type Governed, startGoverned } from '../../sidecar/governed.ts';
 
@@ -33,6 +35,35 @@ type Options = {
   readonly startMs: number;
   readonly forMs?: number;
 };
+
+/** Every prompt begins with it. */
+export const CANARY = 'canary-prompt-x ';
+
+/**
+ * A model call with four bytes for each token. A log has the tokens of a prompt but not its size, and a simulation
+ * assumes this ratio.
+ */
+export function chat(
+  agent: string,
+  inputTokens: number,
+  more: object = {},
+): Pick<Sent, 'path' | 'body' | 'inputTokens'> {
+  const content = CANARY + 'the '.repeat(inputTokens - CANARY.length / 4);
+  const body = { model: 'gpt-4o', messages: [{ role: 'user', content }], ...more };
+  return { path: `/@${agent}/openai/v1/chat/completions`, body, inputTokens };
+}
+
+/** The decisions of a log, and the end of each allowed call by its id. */
+export async function readLog(
+  path: string,
+): Promise<{ decisions: DecisionLine[]; ends: Map<string, SettleLine> }> {
+  const decisions: DecisionLine[] = [];
+  const ends = new Map<string, SettleLine>();
+  for await (const line of readLogLines(path))
+    if (line.event === 'decision') decisions.push(line);
+    else ends.set(line.id, line);
+  return { decisions, ends };
+}
 
 /** Plays what `script` sends until nothing is left to do, or for `forMs`, and leaves the decision log in `log`. */
 export async function playVirtually(
@@ -143,7 +174,12 @@ class World implements VirtualSidecar {
 
   #receive(headers: IncomingHttpHeaders, body: string, response: ServerResponse): void {
     const { inputTokens, outputTokens, durationMs } = JSON.parse(String(headers['x-use'])) as Sent;
-    const { model, max_completion_tokens: cap = outputTokens } = JSON.parse(body) as {
+    const {
+      id,
+      model,
+      max_completion_tokens: cap = outputTokens,
+    } = JSON.parse(body) as {
+      id?: number;
       model?: string;
       max_completion_tokens?: number;
     };
@@ -152,7 +188,9 @@ class World implements VirtualSidecar {
     this.#after(durationMs, () => {
       this.#atProvider -= 1;
       response.writeHead(200, { 'content-type': 'application/json', connection: 'close' });
-      response.end(JSON.stringify({ model, choices: [], usage }));
+      const choices = [{ index: 0, finish_reason: cap < outputTokens ? 'length' : 'stop' }];
+      const ofTool = { jsonrpc: '2.0', id, result: { content: [] } };
+      response.end(JSON.stringify(id === undefined ? { model, choices, usage } : ofTool));
     });
   }
 
