@@ -67,7 +67,7 @@ async function remains(release: string, namespace: string): Promise<readonly str
 }
 
 describe('the chart', () => {
-  it('was installed in its previous version, and agents run', async () => {
+  beforeAll(async () => {
     await withMoreRights(() =>
       helm('governance', 'install', 'limits', PREVIOUS, '--create-namespace', ...WAIT),
     );

@@ -54,6 +54,13 @@ beforeAll(async () => {
   await flyball.follow('docs/kubernetes/install.md#sidecar-injection');
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
+  // Until the API server reaches the webhook, the namespace takes no pod.
+  await expect
+    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
+    .toMatch(/^pod\/private/);
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
+  await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
+  await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
 }, 900_000);
 
 afterAll(async () => {
@@ -188,16 +195,6 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     expect(await servedBy('ollama')).toEqual(['/ollama/api/chat', '/ollama/api/chat']);
   });
 });
-
-it('agents start in a namespace that enforces', async () => {
-  // Until the API server reaches the webhook, the namespace takes no pod.
-  await expect
-    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
-    .toMatch(/^pod\/private/);
-  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
-  await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
-  await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
-}, 600_000);
 
 it('a pod that captures is counted and denied at a hard-coded URL, also after a restart of its sidecar', async () => {
   const inCaptured = (...words: readonly string[]) => flyball.kubectl('-n', 'captured', ...words);

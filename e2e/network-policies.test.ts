@@ -1,5 +1,5 @@
 // With a default-deny NetworkPolicy, the policies of the chart and of docs/kubernetes/install.md allow exactly what Flyball
-// needs. Each test builds on the previous ones.
+// needs.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,7 +13,8 @@ beforeAll(async () => {
   flyball = await Installation.create('flyball-denied');
   await flyball.cluster.enforceNetworkPolicies();
   await flyball.apply('denied.yaml');
-}, 240_000);
+  await flyball.install('networkPolicy.enabled=true', 'etcd.replicas=3');
+}, 600_000);
 
 afterAll(() => flyball?.cluster.stop());
 
@@ -39,10 +40,6 @@ async function openToOtherPod(component: string, ports: readonly number[]): Prom
 }
 
 describe('where traffic is denied by default', () => {
-  it('Flyball is installed', async () => {
-    await flyball.install('networkPolicy.enabled=true', 'etcd.replicas=3');
-  }, 150_000);
-
   it('proves with helm test that a sidecar gets policies', async () => {
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
@@ -66,8 +63,10 @@ describe('where traffic is denied by default', () => {
     await flyball.kubectl('wait', '--for=condition=Ready', 'pod/claw', '-n', 'claw', '--timeout=120s');
     await flyball.kubectl('delete', 'pod/claw', '-n', 'claw');
   }, 300_000);
+});
 
-  it('agents start with sidecars, and their policy is enforced', async () => {
+describe('agents under the NetworkPolicy of the manual', () => {
+  beforeAll(async () => {
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], policyOfPage());
     await flyball.apply('agents.yaml');
     await flyball.apply('policy.yaml');
@@ -75,11 +74,11 @@ describe('where traffic is denied by default', () => {
     await flyball.waitFor('Enforced=True');
   }, 150_000);
 
-  it('the doctor has nothing to say', async () => {
+  it('give the doctor nothing to report', async () => {
     expect(await flyball.kubectl('flyball', 'doctor')).toBe('');
   }, 60_000);
 
-  it('they share one exact limit, and use it', async () => {
+  it('share one exact limit, and use it', async () => {
     const agents = new AgentsUnderLimit(flyball);
     await agents.recover(60_000);
     const seen = await agents.undisturbed();
@@ -87,12 +86,12 @@ describe('where traffic is denied by default', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
 
-  it('the agents are on record, with their pods, policy and last call', async () => {
+  it('are on record, with their pods, policy and last call', async () => {
     const listed = await flyball.kubectl('flyball', 'agents', '-n', 'agents');
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);
 
-  it('an unrelated pod reaches metrics and the operator, but not the data of etcd', async () => {
+  it('and the operator can be reached by an unrelated pod, but the data of etcd cannot', async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

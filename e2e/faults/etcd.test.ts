@@ -52,13 +52,13 @@ async function applyPolicy(change: string): Promise<void> {
 describe('an etcd without a volume', { timeout: 600_000 }, () => {
   let before = '';
 
-  it('runs in the previous version', async () => {
+  beforeAll(async () => {
     // The image is the current one, which needs more permissions than the previous chart grants.
     const grant = ['--clusterrole=cluster-admin', '--serviceaccount=flyball:flyball'];
     await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
     await helm('install', 'flyball', PREVIOUS, '--create-namespace', ...NO_VOLUME, ...WAIT);
     before = (await members()) + (await verify());
-  });
+  }, 600_000);
 
   it('is left alone by an upgrade to an image that cannot be pulled', async () => {
     const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '15s'];
@@ -85,12 +85,12 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
 });
 
 describe('an etcd of three members', { timeout: 900_000 }, () => {
-  it('begins, where traffic is denied by default', async () => {
+  beforeAll(async () => {
     await flyball.cluster.enforceNetworkPolicies();
     await helm('install', 'flyball', CHART, '--set', 'etcd.replicas=3,networkPolicy.enabled=true', ...WAIT);
     await flyball.startAgents();
     await applyPolicy('first');
-  });
+  }, 900_000);
 
   it('replaces a member that has lost its volume, and loses nothing', async () => {
     await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');

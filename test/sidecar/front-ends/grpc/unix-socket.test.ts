@@ -1,6 +1,7 @@
 import { once } from 'node:events';
-import { existsSync, statSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { listenOnUnixSocket } from '../../../../sidecar/front-ends/grpc/unix-socket.ts';
 import { createFolder } from '../../../folder.ts';
@@ -61,9 +62,12 @@ describe('a Unix socket', () => {
     },
   ])('$what is left alone, and the problem says what to do', async ({ path: name, problem }) => {
     const path = pathOf(name);
-    if (name === 'answered') await listen(path);
+    const other = name === 'answered' ? await listen(path) : undefined;
     if (name === 'file') writeFileSync(path, 'precious');
     await expect(listenOnUnixSocket(createServer(), path)).rejects.toThrow(problem);
-    if (name === 'file' || name === 'answered') expect(existsSync(path)).toBe(true);
+    if (name === 'file') expect(readFileSync(path, 'utf8')).toBe('precious');
+    if (other === undefined) return;
+    other.on('connection', (socket) => socket.on('error', () => undefined).end('still here'));
+    expect(await text(connect(path))).toBe('still here');
   });
 });

@@ -5,6 +5,7 @@ import {
   type DecisionLoggerOptions,
 } from '../../../../sidecar/observe/records/decision-log.ts';
 import type { SettlementRecord } from '../../../../sidecar/observe/records/log-line.ts';
+import { heapBytes } from '../../../core/heap-bytes.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples.ts';
 
 beforeEach(() => {
@@ -108,17 +109,19 @@ describe('the decision log', () => {
   });
 
   it('keeps its memory when every line is as long as a caller can make it', () => {
-    const { decisionLogger } = createTestDecisionLogger({ capacity: 1_000 });
+    const { decisionLogger } = createTestDecisionLogger({ capacity: 1_000, write: () => true });
     const ids = createDecisionIds(0, 1);
     const wide = '東'.repeat(200);
     const call = { ...CALL, agent: wide, user: wide, session: wide, tool: wide, model: wide };
-    const before = process.memoryUsage().arrayBuffers;
     const made = Array.from({ length: 5_000 }, () => ids.next());
+    const before = heapBytes();
     for (const id of made)
       decisionLogger.decide(
         decisionOf(id, { call, denial: { ...DENIAL, violations: Array(8).fill(VIOLATION) } }),
       );
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(100_000);
+    decisionLogger.flush();
+    // The lines have about 20 MB.
+    expect(heapBytes() - before).toBeLessThan(1_000_000);
     const found = made.filter((id) => decisionLogger.find(id) !== undefined);
     expect(found.length).toBeGreaterThan(200);
     expect(found).toEqual(made.slice(-found.length));
