@@ -11,6 +11,7 @@ it.each([
   ['deploy/container/Containerfile', `\nARG IMAGE=${IMAGE}\n`],
   ['clients/typescript/package.json', `\n  "version": "${VERSION}",`],
   ['clients/python/pyproject.toml', `\nversion = "${VERSION}"\n`],
+  ['docs/reference/compatibility.md', `| this version | ${VERSION} |`],
   ['docs/guides/your-own-code.md', `flyball-client-${VERSION}.tgz`],
   ['docs/guides/your-own-code.md', `flyball_client-${VERSION}-py3`],
 ])('%s has the version of the package', (file, text) => {

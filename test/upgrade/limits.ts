@@ -7,7 +7,7 @@ import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 /** A budget is a bucket that never refills. */
 export type ToolLimit = Allowed & { readonly tool: string };
 
-/** `af812ab` reserves each call of the first at the owner, and leases the second. */
+/** Version 0.1 reserves each call of the first at the owner, and leases the second. */
 export const RATES: readonly ToolLimit[] = [
   { tool: 'usual', perSecond: 10, burst: 50 },
   { tool: 'hot', perSecond: 50, burst: 50 },

@@ -1,4 +1,4 @@
-// Data that the released version (af812ab) stored still opens. That version wrote `released/`, which is never
+// Data that version 0.1 stored still opens. That version wrote `released/`, which is never
 // regenerated. `etcd.jsonl` has the keys and values of its registry and of one shard, and `use.db` is from a state
 // folder. Both have the policy `kept`.
 

@@ -1,4 +1,4 @@
-// The usage history that the released version c1a7f773 stored, without `guessedMicros` and custom parts, still opens.
+// The usage history that version 0.2 stored, without `guessedMicros` and custom parts, still opens.
 // That version wrote `released/c1a7f773/`, which is never regenerated.
 
 import { copyFileSync, readFileSync } from 'node:fs';

@@ -49,7 +49,7 @@ describe('flyball prices', () => {
     });
   });
 
-  it('of a file that c1a7f773 read has every price that is written there', async () => {
+  it('of a file that 0.2 read has every price that is written there', async () => {
     const file = join(import.meta.dirname, 'released-prices.json');
     const { models } = JSON.parse((await flyball(['prices', '--json', '--prices', file])).out);
     const parse = (text: string) => JSON.parse(text, (_key, value) => Number(value) || value);

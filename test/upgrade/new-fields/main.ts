@@ -13,8 +13,8 @@ const CHECKOUT = process.argv[2] ?? assert.fail('missing argument FOLDER: run ma
 const RELEASED = join(CHECKOUT, 'bin/flyball');
 const CURRENT = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
 
-// Its sidecars reject a whole revision for one unknown field, so a stand-in cannot reach them.
-if (basename(CHECKOUT).startsWith('af812ab')) process.exit(0);
+// Only 0.2 needs this. Sidecars of 0.1 reject a whole revision for one unknown field, and those of 0.3 know all fields.
+if (!basename(CHECKOUT).startsWith('c1a7f773')) process.exit(0);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 /** A budget for the tool of the same name. */
