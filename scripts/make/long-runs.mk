@@ -1,0 +1,79 @@
+##@ Long runs: decisions and the lease protocol
+
+.PHONY: explore
+explore: build etcd kube-programs ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
+	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
+
+.PHONY: fuzz
+fuzz: build ## fuzz the parsers and the path of a call for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
+	@$(NODE) test/fuzz/main.ts
+
+# Mutates core/ by default: it makes the decisions, and its tests start no processes. FILES selects other files. The
+# tests are those of the same folder, or TESTS.
+FILES ?= $(shell git diff --name-only --diff-filter=d $$(git merge-base main HEAD) -- core)
+TESTS ?= $(sort $(foreach file,$(FILES),test/$(dir $(file))*.test.ts))
+LISTED = $$(echo '$(strip $(1))' | tr ' ' ,)
+
+.PHONY: mutate
+mutate: build ## run mutation tests on the code in core/ that differs from main
+	$(if $(FILES),stryker run --mutate "$(call LISTED,$(FILES))" --testFiles "$(call LISTED,$(TESTS))",@echo 'core/ is as on main')
+
+.PHONY: verify
+verify: node_modules/.installed ## model-check the protocol between sidecars and owners, with and without faults
+	$(NODE) scripts/verify.ts
+
+.PHONY: sim
+sim: build ## simulate how sidecars share limits, and print the results; some minutes, SEEDS=3 sets the number of runs
+	@$(NODE) test/core/lease/main.ts
+
+.PHONY: sim-budgets
+sim-budgets: build ## simulate how exactly a budget holds when many streams share it; SEEDS=200 sets the number of runs
+	@$(NODE) test/core/budgets/main.ts
+
+.PHONY: sim-adaptive
+sim-adaptive: build ## simulate adaptive limits against degraded targets; SEEDS=30 sets the number of runs
+	@$(NODE) test/core/adaptive/main.ts
+
+##@ Long runs: real processes and agents
+
+.PHONY: storms
+storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check that nothing stays behind
+	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
+
+.PHONY: faults
+faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd members, and check every limit; needs root
+	vitest run --project faults
+
+.PHONY: soak
+soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
+	@$(NODE) bench/soak/main.ts
+
+# CLIENT='Codex' runs only that client. TABLE=limits, tools or capture runs only that table.
+.PHONY: clients
+clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, OpenClaw, ...) under limits and tool rules, on loopback only; 4 GB, needs Linux
+	rm -rf .cache/clients/agents && cp -r test/real-agents/agents .cache/clients
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/main.ts
+	$(NODE) scripts/generate-reference.ts
+
+.PHONY: repeats
+repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, on loopback only; needs Linux
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
+
+.PHONY: upgrade-test
+upgrade-test: build etcd .cache/released/$(RELEASED_COMMIT)/.built ## upgrade from the last release under load, and check that no limit is exceeded; RELEASED=0.2 selects another
+	@$(NODE) test/upgrade/new-fields/main.ts .cache/released/$(RELEASED_COMMIT)
+	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED_COMMIT)
+
+.PHONY: otel-test
+otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes
+	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/observe/otlp
+
+##@ Long runs: clusters
+
+.PHONY: e2e
+e2e: build etcd testbed ## run all cluster tests, also the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.12 selects the version
+	vitest run --config e2e/vitest.config.ts
+
+.PHONY: e2e-faults
+e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
+	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED_COMMIT) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)

@@ -1,0 +1,76 @@
+# Installs the programs that tests need, into .cache/ and .venv/ or the user's cache.
+
+# What the tests of the tier `system` need, apart from the system's packages.
+SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint .cache/kind/kind .venv/.installed .cache/proof/envoy/.installed
+
+# Everything that the tiers `system` and `cluster` install. It needs no Node, so CI runs it beside `make test`.
+.PHONY: test-programs
+test-programs: testbed
+	@scripts/system-packages system
+	@$(MAKE) --no-print-directory --silent $(SYSTEM_PROGRAMS)
+
+# The control plane is tested on a real etcd. If none is found, it is built once, which takes minutes.
+.PHONY: etcd
+etcd:
+	@scripts/etcd >/dev/null
+
+.PHONY: kube-programs
+kube-programs:
+	@scripts/kube-programs >/dev/null
+
+KIND := v0.33.0
+
+.cache/kind/kind:
+	@command -v go >/dev/null || { echo "Go is needed to build kind, on Debian: apt-get install golang-go"; exit 1; }
+	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/kind/cmd/kind@$(KIND)
+
+# What is needed to start a cluster.
+.PHONY: testbed
+testbed: $(if $(FLYBALL_TESTBED),,.cache/kind/kind)
+	@$(if $(FLYBALL_TESTBED),scripts/system-packages e2e,true)
+
+.PHONY: model-servers
+model-servers: node_modules/.installed
+	@$(NODE) test/real-model/main.ts
+
+ACTIONLINT := v1.7.12
+
+.cache/actionlint/actionlint:
+	@command -v go >/dev/null || { echo "Go is needed to build actionlint, on Debian: apt-get install golang-go"; exit 1; }
+	GOBIN=$(CURDIR)/$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
+
+KREW := v0.4.3
+
+.cache/krew/krew:
+	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/krew/cmd/krew@$(KREW)
+
+# The Python SDKs for the matrix.
+.venv/.installed: test/sdk/requirements.txt
+	@python3 -c 'import ensurepip, venv' || { echo "Python 3 with venv is needed for the SDK matrix, on Debian: apt-get install python3-venv"; exit 1; }
+	python3 -m venv .venv
+	.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/sdk/requirements.txt
+	@touch $@
+
+# The clients' packages, which Flyball itself does not need. Biome and knip skip folders that begin with a dot.
+# `npm ci` rejects a lock file that lacks a package for another platform. `install` still uses the locked versions.
+.cache/clients/.installed: test/real-agents/package-lock.json test/real-agents/requirements.txt test/real-agents/constraints.txt $(wildcard test/real-agents/capture/*.txt)
+	mkdir -p .cache/clients
+	cp test/real-agents/package.json test/real-agents/package-lock.json .npmrc .cache/clients
+	cd .cache/clients && npm install --ignore-scripts --loglevel=error
+	python3 -m venv .cache/clients/.venv
+	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/requirements.txt --constraint test/real-agents/constraints.txt
+	for name in aider litellm; do python3 -m venv .cache/clients/.$$name && \
+	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/capture/$$name.txt || exit 1; done
+	@touch $@
+
+# The release to upgrade from: a version in the table of docs/reference/compatibility.md, or a commit. It is built from
+# the git history, with the packages of its own lock file.
+RELEASED ?= 0.3
+RELEASED_COMMIT := $(or $(shell sed -n 's/^| $(RELEASED) | `\([0-9a-f]*\)` |.*/\1/p' docs/reference/compatibility.md),$(RELEASED))
+
+.cache/released/%/.built:
+	@git cat-file -e '$*^{commit}' || { echo "the commit $* is not in this clone: git fetch --unshallow"; exit 1; }
+	rm -rf $(@D) && mkdir -p $(@D)
+	git archive $* | tar -x -C $(@D)
+	$(MAKE) -C $(@D) build
+	@touch $@

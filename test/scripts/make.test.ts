@@ -1,0 +1,37 @@
+// What `make` shows a new contributor.
+
+import { execFileSync } from 'node:child_process';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+
+const cwd = join(import.meta.dirname, '../..');
+
+const read = (file: string): string => readFileSync(join(cwd, file), 'utf8');
+const make = (...args: string[]): string =>
+  execFileSync('make', args, { cwd, encoding: 'utf8', env: { PATH: process.env.PATH } });
+const listedBy = (target: string): string[] => make(target).match(/(?<=^ {2}make )\S+/gm) ?? [];
+
+it('help lists about ten targets, and help-all every other one that has a description', () => {
+  const described = globSync(['Makefile', 'scripts/make/*.mk'], { cwd }).flatMap(
+    (file) => read(file).match(/^[\w-]+(?=:.* ## )/gm) ?? [],
+  );
+  expect(listedBy('help').length).toBeLessThanOrEqual(12);
+  expect([...listedBy('help'), ...listedBy('help-all')].toSorted()).toEqual(described.toSorted());
+});
+
+it('every target that a page names is listed', () => {
+  const listed = new Set(['help', ...listedBy('help'), ...listedBy('help-all')]);
+  const named = globSync(['*.md', 'docs/**/*.md', 'bench/*.md'], { cwd }).flatMap(
+    (page) => read(page).match(/(?<=(?:`|^)make )[a-z][\w-]*/gm) ?? [],
+  );
+  expect(named).toContain('test');
+  expect(named.filter((target) => !listed.has(target))).toEqual([]);
+});
+
+it('make test builds and tests, and neither lints nor generates', () => {
+  expect(make('--dry-run', '--assume-old=node_modules/.installed', 'test').trim().split('\n')).toEqual([
+    expect.stringContaining('scripts/build.ts'),
+    expect.stringMatching(/^vitest run /),
+  ]);
+});
