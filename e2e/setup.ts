@@ -1,13 +1,12 @@
 // What the clusters of one run share. Called by vitest.
 
-import { existsSync } from 'node:fs';
-import { startCluster, TESTBED } from './cluster/start-cluster.ts';
+import { findTestbed, startCluster } from './cluster/start-cluster.ts';
 import { prebuildImages } from './images.ts';
 
 export async function setup(): Promise<() => Promise<void>> {
   // The testbed unpacks its programs for the first cluster, and each cluster that ends restores the kernel's settings
   // from its start. So one starts before those that run side by side, and ends after them.
-  const first = existsSync(TESTBED) ? await startCluster('flyball-first') : undefined;
+  const first = findTestbed() === undefined ? undefined : await startCluster('flyball-first');
   const removeImages = await prebuildImages().catch(async (error: unknown) => {
     await first?.stop();
     throw error;

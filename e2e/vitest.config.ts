@@ -1,8 +1,6 @@
-import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { SummaryReporter } from '../scripts/summary-reporter.ts';
-import { TESTBED } from './cluster/start-cluster.ts';
 
 const hasFaults = process.env.FLYBALL_FAULTS !== undefined;
 const hasRelease = process.env.FLYBALL_RELEASE !== undefined;
@@ -23,8 +21,8 @@ export default defineConfig({
     hookTimeout: 300_000,
     // Each poll starts kubectl, which takes the CPU from the cluster that it waits for.
     expect: { poll: { interval: 500 } },
-    // A cluster with agents keeps a third of a core busy. kind has one current context, and tests of faults measure pauses.
-    maxWorkers: existsSync(TESTBED) && !hasFaults ? availableParallelism() : 1,
+    // A cluster with agents keeps a third of a core busy. Tests of faults measure pauses.
+    maxWorkers: hasFaults ? 1 : availableParallelism(),
     reporters: ['verbose', new SummaryReporter()],
   },
 });

@@ -1,29 +1,49 @@
 // A cluster in Docker: https://kind.sigs.k8s.io
 
+import { mkdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { Cluster } from './cluster.ts';
 import { runProgram } from './program.ts';
 
-/** `kubernetes`: such as v1.35.12; by default that of kind. */
-export async function createKindCluster(name: string, kubernetes: string | undefined): Promise<Cluster> {
-  const image = kubernetes === undefined ? [] : ['--image', `kindest/node:${kubernetes}`];
-  await runProgram('kind', ['delete', 'cluster', '--name', name]);
-  await runProgram('kind', ['create', 'cluster', '--name', name, '--wait', '2m', ...image]);
-  const context = `kind-${name}`;
-  // A shell has the current context, which kind has just set.
-  const select = { kubectl: ['--context', context], helm: ['--kube-context', context], sh: [] };
-  return {
-    run: (program, args, input) => runProgram(program, [...select[program], ...args], { input }),
-    onNode: (command) => runProgram('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),
-    load: async (archive) => {
-      await runProgram('kind', ['load', 'image-archive', archive, '--name', name]);
-    },
-    // Its network plugin does so by itself.
-    enforceNetworkPolicies: async () => undefined,
-    // kind makes it the current context.
-    command: '',
-    end: `kind delete cluster --name ${name}`,
-    stop: async () => {
-      await runProgram('kind', ['delete', 'cluster', '--name', name]);
-    },
+const ROOT = join(import.meta.dirname, '../..');
+const CONFIG = join(import.meta.dirname, 'kind.yaml');
+
+/**
+ * Starts a cluster in place of an earlier one of this name. `KUBE` in `given` selects the version, such as v1.35.12.
+ * Each cluster has its own kubeconfig, so the user's current context stays as it is, and no test can reach it.
+ */
+export async function createKindCluster(name: string, given: NodeJS.ProcessEnv): Promise<Cluster> {
+  const kubeconfig = join(ROOT, '.cache/kind', `${name}.kubeconfig`);
+  const env = { ...given, KUBECONFIG: kubeconfig, PATH: await findPrograms(given) };
+  const run = (program: string, args: readonly string[], input?: string): Promise<string> =>
+    runProgram(program, args, { env, input });
+  const kind = async (...args: readonly string[]): Promise<void> => {
+    await run('kind', [...args, '--name', name]);
   };
+  await run('docker', ['info']).catch((error: Error) => {
+    throw new Error(
+      `kind needs a running Docker engine: start one, or set FLYBALL_TESTBED (${error.message})`,
+    );
+  });
+  mkdirSync(dirname(kubeconfig), { recursive: true });
+  const image = given.KUBE ? ['--image', `kindest/node:${given.KUBE}`] : [];
+  await kind('delete', 'cluster');
+  await kind('create', 'cluster', '--config', CONFIG, '--wait', '2m', ...image);
+  return {
+    run,
+    onNode: (command) => run('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),
+    load: (archive) => kind('load', 'image-archive', archive),
+    // kind's network plugin always enforces them.
+    enforceNetworkPolicies: async () => undefined,
+    command: `KUBECONFIG=${kubeconfig}`,
+    end: `KUBECONFIG=${kubeconfig} ${await run('sh', ['-c', 'printf %s "$(command -v kind)"'])} delete cluster --name ${name}`,
+    stop: () => kind('delete', 'cluster'),
+  };
+}
+
+/** A PATH with kind, kubectl and helm. The user's own come first. The Makefile builds kind. */
+async function findPrograms(env: NodeJS.ProcessEnv): Promise<string> {
+  const ifMissing = 'command -v kubectl >/dev/null && command -v helm >/dev/null || "$0"';
+  const installed = await runProgram('sh', ['-c', ifMissing, join(ROOT, 'scripts/kube-programs')], { env });
+  return [env.PATH, join(ROOT, '.cache/kind'), installed.trim()].filter(Boolean).join(':');
 }

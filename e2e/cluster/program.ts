@@ -35,11 +35,3 @@ export function runProgram(
     child.stdin.end(input);
   });
 }
-
-/** Is the program there? */
-export function canRun(program: string): Promise<boolean> {
-  return runProgram('sh', ['-c', `command -v ${program}`]).then(
-    () => true,
-    () => false,
-  );
-}

@@ -1,14 +1,14 @@
 // The release that `make release-test` has built is published to a registry with TLS and a password, and installed from
 // there as the manual says. Each test builds on the previous ones.
 
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ETCD_VERSION, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { runProgram } from '../cluster/program.ts';
-import { TESTBED } from '../cluster/start-cluster.ts';
+import { findTestbed } from '../cluster/start-cluster.ts';
 import { Installation } from '../installation.ts';
 import { scriptOf } from '../manual.ts';
 
@@ -57,7 +57,7 @@ async function startRegistry(): Promise<void> {
 }
 
 beforeAll(async () => {
-  if (!existsSync(TESTBED))
+  if (findTestbed() === undefined)
     throw new Error('the registry needs the network of the testbed: set FLYBALL_TESTBED');
   flyball = await Installation.create('flyball-release');
 });

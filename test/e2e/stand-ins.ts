@@ -1,0 +1,22 @@
+// Programs that only record how they are called.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryFolder } from '../temporary-folder.ts';
+
+/** `scripts` has the shell commands that each program runs after it has recorded its call. */
+export function createStandIns(scripts: Readonly<Record<string, string>>) {
+  const folder = temporaryFolder();
+  const record = join(folder, 'record');
+  writeFileSync(record, '');
+  for (const [name, script] of Object.entries(scripts)) {
+    const text = `#!/bin/sh\necho "\${KUBECONFIG##*/}: ${name} $*" >>'${record}'\n${script}\n`;
+    writeFileSync(join(folder, name), text, { mode: 0o755 });
+  }
+  return {
+    /** An environment in which they come first. */
+    env: { PATH: `${folder}:${process.env.PATH}`, HOME: folder, KUBECONFIG: join(folder, 'of-the-user') },
+    /** A line for each call, after the name of its kubeconfig. */
+    calls: (): string[] => readFileSync(record, 'utf8').trimEnd().split('\n'),
+  };
+}
