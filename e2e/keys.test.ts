@@ -55,9 +55,7 @@ beforeAll(async () => {
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
   // Until the API server reaches the webhook, the namespace takes no pod.
-  await expect
-    .poll(() => flyball.apply('private-models.yaml').catch(String), PATIENCE)
-    .toMatch(/^pod\/private/);
+  await vi.waitFor(() => flyball.apply('private-models.yaml'), PATIENCE);
   await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
   await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
   await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');

@@ -19,6 +19,8 @@ export default defineConfig({
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 300_000,
+    // Kubernetes' programs would spend much of their short lives on garbage collection.
+    env: { GOGC: '400' },
     // Each poll starts kubectl, which takes the CPU from the cluster that it waits for.
     expect: { poll: { interval: 500 } },
     // A cluster with agents keeps a third of a core busy. Tests of faults measure pauses.

@@ -29,6 +29,7 @@ spec:
   template:
     metadata: {labels: {app: code-review}}
     spec:
+      terminationGracePeriodSeconds: 1
       initContainers:
       # It fails where a sidecar does not listen yet.
       - name: first
@@ -39,7 +40,7 @@ spec:
         image: example.com/agent:1
         env:
         - {name: OPENAI_BASE_URL, value: 'http://provider.models.svc/v1'}
-        - {name: OPENAI_API_KEY, value: key-of-code-review}
+        - {name: OPENAI_API_KEY, value: key-under-quota}
 ---
 # Too small for any sidecar.
 apiVersion: v1
@@ -60,4 +61,5 @@ spec:
   template:
     metadata: {labels: {app: small}}
     spec:
+      terminationGracePeriodSeconds: 1
       containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]

@@ -16,7 +16,7 @@ const PAGES = [
   'docs/help/troubleshooting.md',
 ];
 
-const TESTS = globSync('{e2e,test}/**/*.test.ts', { cwd: ROOT })
+const TESTS = globSync(['{e2e,test}/**/*.test.ts', 'e2e/default-chart/*.ts'], { cwd: ROOT })
   .map((file) => readFileSync(join(ROOT, file), 'utf8'))
   .join();
 

@@ -16,7 +16,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Checks whose fix is run otherwise than by `fix('CHECK')` or `runFix('CHECK')`, each with the test that does it. */
 const RUN_BY: Readonly<Record<string, string>> = {
   'namespace-ending': 'test/chart/before-install.system.test.ts',
-  'calls-past-sidecar': 'e2e/bypass.test.ts',
+  'calls-past-sidecar': 'e2e/default-chart/bypasses.ts',
 };
 
 /** Checks that take their fix from another check, whose test runs it. */
@@ -37,7 +37,9 @@ const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
 describe('the fixes of the doctor', () => {
   it('are each run by a test', () => {
-    const tests = globSync(['e2e/**/*.test.ts', 'test/{kube,chart}/**/*.test.ts'], { cwd: ROOT }).map(read);
+    const tests = globSync(['e2e/**/*.ts', 'test/{operator/kube/api-server,chart}/**/*.test.ts'], {
+      cwd: ROOT,
+    }).map(read);
     const run = [...tests.join().matchAll(/\b(?:fix|runFix)\(\s*'([a-z-]+)'/g)].map(([, check]) => check);
     const elsewhere = Object.entries(RUN_BY).flatMap(([check, file]) =>
       read(file).includes(check) ? [check] : [],

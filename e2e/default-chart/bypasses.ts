@@ -1,9 +1,9 @@
 // An agent that bypasses its sidecar to call its provider, and two agents that only appear to.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BYPASS_CHECKS } from '../cli/doctor/bypass-checks.ts';
-import type { Diagnosis } from '../cli/doctor/checks.ts';
-import { Installation } from './installation.ts';
+import { beforeAll, expect, it } from 'vitest';
+import { BYPASS_CHECKS } from '../../cli/doctor/bypass-checks.ts';
+import type { Diagnosis } from '../../cli/doctor/checks.ts';
+import type { Installation } from '../installation.ts';
 
 /** On a busy machine scans are up to a minute apart. */
 const PATIENCE = { timeout: 240_000, interval: 1_000 };
@@ -13,22 +13,6 @@ let flyball: Installation;
 const inAgents = (...words: readonly string[]): Promise<string> => flyball.kubectl('-n', 'agents', ...words);
 const runIn = (pod: string, script: string): Promise<string> =>
   inAgents('exec', pod, '-c', 'agent', '--', 'node', '-e', script);
-
-beforeAll(async () => {
-  flyball = await Installation.create('flyball-past');
-  await flyball.install('etcd.persistence.enabled=false');
-  await flyball.kubectl('create', 'namespace', 'agents');
-  await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-  const cdn = await flyball.kubectl(
-    ...['expose', 'deployment/provider', '-n', 'models', '--name=cdn', '--port=443', '--target-port=8080'],
-    '--output=jsonpath={.spec.clusterIP}',
-  );
-  await flyball.apply('past.yaml', (text) => text.replace('CDN_ADDRESS', cdn.trim()));
-  await inAgents('wait', '--for=condition=Ready', 'pod/meshed', 'pod/reader', '--timeout=4m');
-  await joinMesh();
-}, 900_000);
-
-afterAll(() => flyball?.cluster.stop(), 120_000);
 
 /** As a mesh's network plugin does: what leaves the pod goes to its proxy. Then its agent begins. */
 async function joinMesh(): Promise<void> {
@@ -54,7 +38,21 @@ async function examine(): Promise<readonly string[]> {
 
 const callsOf = async (key: string): Promise<number> => (await flyball.meter()).accounts[key]?.calls ?? 0;
 
-describe('calls that bypass the sidecar', { timeout: 600_000 }, () => {
+/** Needs a cluster without the namespace `agents`. */
+export function describeBypasses(installation: () => Installation): void {
+  beforeAll(async () => {
+    flyball = installation();
+    await flyball.kubectl('create', 'namespace', 'agents');
+    await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
+    const cdn = await flyball.kubectl(
+      ...['expose', 'deployment/provider', '-n', 'models', '--name=cdn', '--port=443', '--target-port=8080'],
+      '--output=jsonpath={.spec.clusterIP}',
+    );
+    await flyball.apply('past.yaml', (text) => text.replace('CDN_ADDRESS', cdn.trim()));
+    await inAgents('wait', '--for=condition=Ready', 'pod/meshed', 'pod/reader', '--timeout=4m');
+    await joinMesh();
+  }, 900_000);
+
   it('an agent that makes 116 calls under a limit of 5 a minute is not called enforced', async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
@@ -99,4 +97,4 @@ describe('calls that bypass the sidecar', { timeout: 600_000 }, () => {
     expect(await flyball.conditionOf('Enforced')).toMatchObject({ status: 'True' });
     expect(await inAgents('logs', 'meshed', '-c', 'flyball')).not.toContain('past the sidecar');
   });
-});
+}
