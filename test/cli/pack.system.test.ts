@@ -21,7 +21,9 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
 /** From a clone of the last commit, in which nothing is built yet. */
 function fromGit(project: string): Promise<unknown> {
   const script = scriptOf('docs/start/quick-start.md#install', { REPOSITORY: `file://${ROOT}` });
-  return promisify(execFile)('sh', ['-ec', script], { cwd: project, timeout: INSTALL_TIMEOUT_MS });
+  // The checkout's own install has filled npm's cache.
+  const env = { ...process.env, npm_config_prefer_offline: 'true' };
+  return promisify(execFile)('sh', ['-ec', script], { cwd: project, env, timeout: INSTALL_TIMEOUT_MS });
 }
 
 /** Without scripts, as pnpm and bun install. Packing without them keeps the build that other tests are running. */

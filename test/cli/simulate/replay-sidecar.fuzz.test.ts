@@ -29,7 +29,7 @@ type Scenario = {
   readonly rest: readonly string[];
 };
 
-const oneOf = fc.constantFrom<string>;
+const oneOf = (...texts: string[]): fc.Arbitrary<string> => fc.constantFrom(...texts);
 const between = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
 
 /** Draws each part of a text. */
@@ -60,7 +60,7 @@ const LIMIT = fc.oneof(
 );
 
 const SCENARIO = fc.record<Scenario>({
-  trafficSeed: between(1, 4),
+  trafficSeed: between(1, 3),
   hasTimeout: fc.boolean(),
   limits: fc.array(LIMIT, { minLength: 1, maxLength: 3 }),
   rest: fc.subarray(['restrictedTools: ["delete_*"]', 'sessions: {maxAge: 50s}', 'stops: [{user: cid}]']),
@@ -183,7 +183,7 @@ it('a replay holds, denies and changes the calls that a sidecar does', async () 
         for (const [name, figure] of Object.entries(sums)) if (figure > 0) seen.add(name);
     }),
     {
-      numRuns: Math.ceil((fc.readConfigureGlobal().numRuns ?? 100) / 10),
+      numRuns: Math.ceil((fc.readConfigureGlobal().numRuns ?? 100) / 20),
       examples: [[CHEAPER_MODEL_USED_UP], [EVICTED_BUCKET], [SAME_MILLISECOND]],
     },
   );

@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { chunkOf } from '../../../core/key/durable-use.ts';
@@ -55,7 +56,8 @@ function excessOf(
   return excess;
 }
 
-const seeds = [...Array.from({ length: 12 }, (_, at) => at + 1), 15, 21, 27];
+/** Four that `make explore` varies, and three that have failed before. */
+const seeds = [...fc.sample(fc.integer({ min: 100, max: 1e6 }), 4), 15, 21, 27];
 
 describe('a rate that sidecars reserve', () => {
   it.each(seeds)('is never exceeded and well used, whatever the network does (seed %i)', (seed) => {

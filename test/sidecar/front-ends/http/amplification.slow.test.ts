@@ -67,16 +67,27 @@ function fill(text: string, bytes: number): string {
   return text.repeat(Math.ceil(bytes / text.length));
 }
 
-/** Microseconds of CPU that one such request costs the sidecar, each on a connection of its own. */
-async function costOf(request: Buffer, times: number): Promise<number> {
-  const before = await sidecar.measure();
+/** Sends the request so many times, each on a connection of its own. */
+async function send(request: Buffer, times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     const client = connect(sidecar.port);
     void client.send(request);
     expect((await client.answer()).status).toBeGreaterThanOrEqual(200);
     client.destroy();
   }
-  return ((await sidecar.measure()).cpuMicros - before.cpuMicros) / times;
+}
+
+/** Microseconds of CPU that one such request costs the sidecar: the median of three rounds. */
+async function costOf(request: Buffer, times: number): Promise<number> {
+  const costs: number[] = [];
+  let before = await sidecar.measure();
+  for (let round = 0; round < 3; round++) {
+    await send(request, times);
+    const after = await sidecar.measure();
+    costs.push((after.cpuMicros - before.cpuMicros) / times);
+    before = after;
+  }
+  return median(costs);
 }
 
 let normalCosts: Map<number, number>;
@@ -84,12 +95,9 @@ let normalCosts: Map<number, number>;
 /** What a normal call of about so many bytes costs; sizes within a fifth of each other are taken together. */
 async function normalCost(bytes: number, times: number): Promise<number> {
   const size = Math.round(Math.log(bytes) * 5);
-  const known = normalCosts.get(size);
-  if (known !== undefined) return known;
-  const costs: number[] = [];
-  for (let i = 0; i < 3; i++) costs.push(await costOf(normalCall(bytes), times));
-  normalCosts.set(size, median(costs));
-  return median(costs);
+  const cost = normalCosts.get(size) ?? (await costOf(normalCall(bytes), times));
+  normalCosts.set(size, cost);
+  return cost;
 }
 
 type Hostile = readonly [name: string, request: Buffer];
@@ -230,14 +238,12 @@ describe(`no request costs ${MAX_FACTOR} times a normal one of as many bytes`, (
     ['200 bytes', SMALL, 20],
   ] as const)('of about %s', { timeout: 180_000 }, async ([, requests, times], { annotate }) => {
     // What has run before is cheaper.
-    await costOf(normalCall(LARGE_BYTES), 10);
-    await costOf(normalCall(200), 30);
+    await send(normalCall(LARGE_BYTES), 10);
+    await send(normalCall(200), 30);
     const { peakResidentBytes: normalPeakBytes } = await sidecar.measure();
     const lines: string[] = [];
     for (const [name, request] of requests) {
-      const costs: number[] = [];
-      for (let i = 0; i < 3; i++) costs.push(await costOf(request, times));
-      const factor = median(costs) / (await normalCost(request.length, times));
+      const factor = (await costOf(request, times)) / (await normalCost(request.length, times));
       lines.push(`${name}: ${factor.toFixed(2)}`);
       expect(factor, name).toBeLessThan(MAX_FACTOR);
     }
@@ -257,7 +263,7 @@ describe('memory', () => {
     ['with its length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB, ' ')],
     ['in chunks', 'Transfer-Encoding: chunked', Buffer.from(`100000\r\n${' '.repeat(MIB)}\r\n`)],
   ] as const)('is not filled by a body of 200 MB: %s', async ([, framing, piece], { annotate }) => {
-    await costOf(normalCall(LARGE_BYTES), 10);
+    await send(normalCall(LARGE_BYTES), 10);
     const { peakResidentBytes: before } = await sidecar.measure();
     const client = connect(sidecar.port);
     await client.send(head(CHAT, [framing]));
@@ -272,10 +278,10 @@ describe('memory', () => {
   it('is filled by a body in pieces of one byte no more than by its bytes', { timeout: 180_000 }, async ({
     annotate,
   }) => {
-    await costOf(chunked(CHAT, fill('1\r\n \r\n', 6 * LARGE_BYTES)), 1);
+    await send(chunked(CHAT, fill('1\r\n \r\n', 6 * LARGE_BYTES)), 1);
     const { peakResidentBytes: before } = await sidecar.measure();
     // 2 MB of white space, which is no JSON in the end.
-    await costOf(chunked(CHAT, fill('1\r\n \r\n', 12 * MIB)), 1);
+    await send(chunked(CHAT, fill('1\r\n \r\n', 12 * MIB)), 1);
     const { peakResidentBytes: after } = await sidecar.measure();
     await annotate(`peak memory +${Math.round((after - before) / MIB)} MiB`);
     expect(after - before).toBeLessThan(MAX_BODY_GROWTH_BYTES);
