@@ -25,9 +25,8 @@ export class SessionBounds {
     if (call.isFromModel === true) return undefined;
     const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
-    for (const rule of rules) {
-      if (rule.mode !== mode || !isInScope(rule, call.tenant)) continue;
-      const { policy, maxSubagentDepth = depth, maxAgeMs } = rule;
+    const applies = (rule: SessionRule): boolean => rule.mode === mode && isInScope(rule, call.tenant);
+    for (const { policy, maxSubagentDepth = depth, maxAgeMs } of rules.filter(applies)) {
       if (depth > maxSubagentDepth) {
         const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
         return denySession('SUBAGENT_TOO_DEEP', policy, numbers);

@@ -1,4 +1,4 @@
-// The port for storing the tasks of one namespace. Its contract is test/sidecar/tasks/task-store.test.ts.
+// The port for storing the tasks of one namespace. Its contract is test/sidecar/tasks/task-store.slow.test.ts.
 
 import { freeForMember } from '../common/member-share.ts';
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
