@@ -48,9 +48,9 @@ export type SeenClient = {
 
 export const CLIENT_SECTIONS: Sections = {
   clients: renderClients(),
-  'seen-clients': renderSeen(CLIENT_SITUATIONS, 'clients'),
-  'seen-tools': renderSeen(TOOL_SITUATIONS, 'clients/tools'),
-  'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'clients/capture'),
+  'seen-clients': renderSeen(CLIENT_SITUATIONS, 'real-agents'),
+  'seen-tools': renderSeen(TOOL_SITUATIONS, 'real-agents/tools'),
+  'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'real-agents/capture'),
 };
 
 function renderClients(): string {
