@@ -15,20 +15,12 @@ const SYSTEM = 'test/**/*.system.test.ts';
 const FAULTS = 'test/faults/*.system.test.ts';
 const MODEL = 'test/real-model/*.test.ts';
 
-/**
- * The fast tests in virtual time, each of which gets a process of its own. In a shared one, the sockets and libraries of
- * earlier files would set their timers on the virtual clock, where they are counted and never fire.
- */
-const VIRTUAL_TIME = globSync('test/**/*.test.ts', { exclude: [SLOW, SYSTEM] }).filter((file) =>
-  readFileSync(file, 'utf8').includes('useFakeTimers'),
-);
-
 /** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
 function tier(
   name: string,
   timeoutMs: number,
   include: string[],
-  exclude: string[] = [],
+  { exclude = [] as string[], isolate = false } = {},
 ): TestProjectInlineConfiguration {
   return {
     test: {
@@ -39,24 +31,47 @@ function tier(
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       // No test mocks a module. So Node loads the sources itself, once for each worker.
-      isolate: include === VIRTUAL_TIME,
+      isolate,
       experimental: { viteModuleRunner: false, nodeLoader: false },
-      // Hundreds of processes start, each of which would compile the same code.
-      env: { XDG_STATE_HOME: state, NODE_COMPILE_CACHE: join(state, 'compiled') },
+      env: {
+        XDG_STATE_HOME: state,
+        // Hundreds of processes start, each of which would compile the same code.
+        NODE_COMPILE_CACHE: join(state, 'compiled'),
+        // Helm, kubectl and API servers live briefly, and would spend much of that time on garbage collection.
+        GOGC: '400',
+      },
       // More than there are cores, because tests wait for sockets, timers and processes.
-      maxWorkers: availableParallelism() + 3,
+      maxWorkers: availableParallelism() + 2,
     },
   };
+}
+
+/**
+ * A tier as two projects. Each file in virtual time gets a process of its own. In a shared one, the sockets and libraries
+ * of earlier files would set their timers on the virtual clock, where they are counted and never fire.
+ */
+function withVirtualTime(
+  name: string,
+  timeoutMs: number,
+  include: string,
+  exclude: string[] = [],
+): TestProjectInlineConfiguration[] {
+  const virtual = globSync(include, { exclude }).filter((file) =>
+    readFileSync(file, 'utf8').includes('useFakeTimers'),
+  );
+  return [
+    tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual] }),
+    tier(`${name}-virtual-time`, timeoutMs, virtual, { isolate: true }),
+  ];
 }
 
 export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     projects: [
-      tier('fast', 60_000, ['test/**/*.test.ts'], [SLOW, SYSTEM, MODEL, ...VIRTUAL_TIME]),
-      tier('fast-virtual-time', 60_000, VIRTUAL_TIME),
-      tier('slow', 180_000, [SLOW]),
-      tier('system', 180_000, [SYSTEM], [FAULTS]),
+      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL]),
+      ...withVirtualTime('slow', 180_000, SLOW),
+      tier('system', 180_000, [SYSTEM], { exclude: [FAULTS] }),
       tier('faults', 180_000, [FAULTS]),
       tier('model', 180_000, [MODEL]),
     ],

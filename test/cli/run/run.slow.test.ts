@@ -1,0 +1,265 @@
+// `flyball run` with particular programs, environments and mistakes. run.command.test.ts has its main job.
+
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { createFolder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { type Finished, flyball, nodeCommand, type Running, runWords, startFlyball } from '../flyball.ts';
+import { ASK, folder, policies, provider, run, useProvider } from './run-script.ts';
+
+useProvider();
+
+describe('the command', () => {
+  it("is led to the sidecar by its variables where it uses Google's SDK", async () => {
+    const script = `
+      const { GoogleGenAI } = await import('${import.meta.resolve('@google/genai')}');
+      const { models } = new GoogleGenAI({ apiKey: 'key' });
+      const { text } = await models.generateContent({ model: 'gemini-4-hydrogen', contents: 'hello' });
+      console.log(text.split(' ').length);`;
+    const end = await run(script, [], { GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl }).finished;
+    expect(end.out).toBe('24\n');
+    expect(end.err).toMatch(/gemini +gemini-4-hydrogen +1 +0 +0 +9 +24 /);
+  });
+
+  it('has its calls to Gemini governed, unless it is started without the variable', async () => {
+    const script = nodeCommand(`console.log(process.env.GOOGLE_GEMINI_BASE_URL ?? 'Google itself')`);
+    const now = await flyball(runWords(policies(), [], script));
+    const before = await flyball(
+      runWords(policies(), [], ['env', '-u', 'GOOGLE_GEMINI_BASE_URL', ...script]),
+    );
+    expect(now.out).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/run\/[^/]+\/@\w+\/gemini\n$/);
+    expect(before.out).toBe('Google itself\n');
+  });
+
+  it('that is Gemini CLI without a sign-in runs as before, and its user gets a hint on how to have it governed', async () => {
+    const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
+    const home = createFolder({ gemini: script });
+    chmodSync(home.pathOf('gemini'), 0o755);
+    const start = (): Promise<Finished> =>
+      flyball(runWords(policies(), [], [home.pathOf('gemini')]), { env: { HOME: home.pathOf('.') } });
+    const before = await start();
+    mkdirSync(home.pathOf('.gemini'));
+    const settings = '{"security": {"auth": {"selectedType": "gemini-api-key"}}}';
+    writeFileSync(home.pathOf('.gemini/settings.json'), settings);
+    const after = await start();
+    home.remove();
+    expect(before).toMatchObject({
+      out: 'Google itself\n',
+      err: expect.stringContaining('~/.gemini/settings.json'),
+    });
+    expect(after).toMatchObject({
+      out: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+\/run\/[^/]+\/@gemini\/gemini\n$/),
+      err: expect.not.stringContaining('is not governed'),
+    });
+  });
+
+  it.each([
+    ['npx @google/gemini-cli', 'Google itself\n'],
+    [
+      'sh -c',
+      expect.stringMatching(/^Google itself\nhttp:\S+\/gemini\n$/),
+      'gemini; printenv GOOGLE_GEMINI_BASE_URL',
+    ],
+  ])('may start Gemini CLI without a sign-in by %s; other programs stay governed', async (command, out, ...script) => {
+    const gemini = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
+    const home = createFolder({ gemini, npx: '#!/bin/sh\nexec gemini\n' });
+    for (const program of ['gemini', 'npx']) chmodSync(home.pathOf(program), 0o755);
+    const env = { HOME: home.path, PATH: `${home.path}:${process.env.PATH}` };
+    const end = await flyball(runWords(policies(), [], [...command.split(' '), ...script]), { env });
+    home.remove();
+    expect(end.out).toEqual(out);
+    expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);
+  });
+
+  it('goes on under a policy with a time zone that only earlier versions accepted, and is warned', async () => {
+    const budget = 'budget: {limit: 100, period: Day, timeZone: PST}';
+    const stored = createFolder({ 'p.yaml': policyOf([`{name: day, unit: Requests, ${budget}}`]) });
+    const end = await flyball(runWords(stored.pathOf('p.yaml'), [], nodeCommand(ASK)), {
+      env: { OPENAI_BASE_URL: provider.openaiBaseUrl },
+    });
+    const checked = await flyball(['check', stored.pathOf('p.yaml')]);
+    stored.remove();
+    expect(end.out).toBe('status 200 26\n');
+    expect(end.err).toContain('timeZone = "PST": is an abbreviation');
+    expect([checked.code, checked.out]).toEqual([1, expect.stringContaining('America/Los_Angeles')]);
+  });
+
+  it.each([0, 1, 7, 255])('passes its exit code %d through', async (code) => {
+    const end = await run(`process.exit(${code})`, ['--summary', 'none']).finished;
+    expect([end.code, end.err]).toEqual([code, '']);
+  });
+
+  it.each([
+    'SIGTERM',
+    'SIGHUP',
+    'SIGUSR2',
+    'SIGINT',
+  ] as const)('gets %s that is sent to flyball', async (signal) => {
+    const running = run(
+      `process.on('${signal}', () => { console.log('got it'); process.exit(3); }); setInterval(() => {}, 1000); console.log('ready');`,
+    );
+    await running.printed('ready');
+    running.process.kill(signal);
+    const end = await running.finished;
+    expect([end.code, end.out]).toEqual([3, 'ready\ngot it\n']);
+  });
+
+  it('that a signal kills makes flyball report 128 + the signal, as a shell does', async () => {
+    const running = run(`setInterval(() => {}, 1000); console.log('ready');`);
+    await running.printed('ready');
+    running.process.kill('SIGTERM');
+    expect((await running.finished).code).toBe(143);
+  });
+
+  it('keeps the PATH of its user', async () => {
+    const end = await run('console.log(process.env.PATH)', [], { PATH: '/usr/bin:/bin' }).finished;
+    expect(end.out).toBe('/usr/bin:/bin\n');
+  });
+
+  it('sees loopback excluded from every proxy, without losing what was excluded before', async () => {
+    const end = await run('console.log(process.env.NO_PROXY, process.env.no_proxy)', [], {
+      NO_PROXY: 'corp.example',
+    }).finished;
+    expect(end.out).toBe('corp.example,127.0.0.1,localhost,::1 corp.example,127.0.0.1,localhost,::1\n');
+  });
+
+  it.each([
+    ['/does/not/exist', 127, 'command not found'],
+    ['/etc', 126, 'cannot be started'],
+  ])('that cannot be started (%s) gives the code of a shell, %d, and says so', async (file, code, text) => {
+    const end = await flyball(runWords(policies(), [], [file]));
+    expect([end.code, end.err.includes(text)]).toEqual([code, true]);
+  });
+});
+
+describe('a run without policies', () => {
+  const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
+
+  it('does not start if the variable for policies is empty', async () => {
+    const { code, err } = await flyball([...words, 'true'], { env: { FLYBALL_POLICIES: '' } });
+    expect([code, err]).toEqual([2, expect.stringContaining('missing policies')]);
+  });
+});
+
+describe('two runs at once', () => {
+  it('both govern: the second takes free ports when the usual ones are taken', async () => {
+    const script = `process.on('SIGTERM', async () => {${ASK} process.exit(0)}); setInterval(() => {}, 1000); console.log('ready');`;
+    const start = (): Running =>
+      startFlyball(['run', '--policies', policies(), '--', ...nodeCommand(script)], {
+        env: { OPENAI_BASE_URL: provider.openaiBaseUrl },
+      });
+    const both = [start(), start()];
+    await Promise.all(both.map((running) => running.printed('ready')));
+    const said = await Promise.any(both.map((running) => running.said('flyball top --url')));
+    const [, url = ''] = /has port \d+: flyball top --url (\S+)\n/.exec(said) ?? [];
+    expect(await (await fetch(`${url}/v1/top`)).json()).toMatchObject({ revision: 1 });
+    for (const running of both) running.process.kill('SIGTERM');
+    const ends = await Promise.all(both.map((running) => running.finished));
+    expect(ends.map(({ out }) => out)).toEqual(['ready\nstatus 200 26\n', 'ready\nstatus 200 26\n']);
+    expect(provider.meter.total().calls).toBe(2);
+  });
+
+  it('each say once what is to be said of the policies, on whatever ports they end', async () => {
+    folder.write(
+      'per-user.yaml',
+      policyOf(['{name: r, per: [user], unit: Requests, rates: [{limit: 9, window: 1h}]}']),
+    );
+    const script = `console.log('ready'); process.on('SIGTERM', () => process.exit(0)); setInterval(() => {}, 1000);`;
+    const start = (): Running =>
+      startFlyball([
+        'run',
+        '--policies',
+        folder.pathOf('per-user.yaml'),
+        '--summary',
+        'none',
+        '--',
+        ...nodeCommand(script),
+      ]);
+    const both = [start(), start()];
+    await Promise.all(both.map((running) => running.printed('ready')));
+    for (const running of both) running.process.kill('SIGTERM');
+    const ends = await Promise.all(both.map((running) => running.finished));
+    expect(ends.map(({ err }) => err.match(/warning: /g)?.length)).toEqual([1, 1]);
+  });
+
+  it('asked for the same port, the second says so and does not start its command', async () => {
+    const first = run(
+      `console.log('ready ' + new URL(process.env.FLYBALL_URL).port); setInterval(() => {}, 1000);`,
+    );
+    const port = /ready (\d+)\n/.exec(await first.printed('\n'))?.[1] ?? '';
+    const command = nodeCommand('console.log(1)');
+    const end = await flyball(['run', '--policies', policies(), '--port', port, '--', ...command]);
+    first.process.kill('SIGTERM');
+    await first.finished;
+    expect([end.code, end.out]).toEqual([125, '']);
+    expect(end.err).toContain(`port ${port} is taken; choose others`);
+  });
+});
+
+describe('the agents of a run', () => {
+  const ASK_AS = (name: string): string =>
+    ASK.replace('process.env.OPENAI_BASE_URL', `process.env.OPENAI_BASE_URL.replace(/@[^/]*/, '@${name}')`);
+
+  it('are the one that --agent names and those that --agents adds', async () => {
+    const end = await run(ASK_AS('helper'), ['--agent', 'main', '--agents', 'helper,other']).finished;
+    expect(end.out).toBe('status 200 26\n');
+  });
+
+  it('cannot be made up by the command: each name has buckets of its own', async () => {
+    const end = await run(ASK_AS('made-up'), ['--agent', 'main']).finished;
+    expect(end.out).toBe('status 401 26\n');
+    expect(provider.meter.total().calls).toBe(0);
+  });
+});
+
+describe('a policy that selects nothing here', () => {
+  it.each([
+    ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]'],
+    ['tools only', 'restrictedTools: [delete]'],
+  ])('is named at the start, with the labels it wants (%s)', async (_name, spec) => {
+    folder.write(
+      'selective.yaml',
+      `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: selective}\nspec:\n  selector: {matchLabels: {app: review}}\n  ${spec}\n`,
+    );
+    const runTrue = (flags: readonly string[]): Promise<Finished> =>
+      flyball(runWords(folder.pathOf('selective.yaml'), ['--summary', 'none', ...flags], ['true']));
+    const [without, with_] = await Promise.all([runTrue([]), runTrue(['--label', 'app=review'])]);
+    expect(with_.err).toBe('');
+    expect(without.err).toBe(
+      'flyball: the policy default/selective selects nothing here: it is for agents with app=review (--label)\n',
+    );
+  });
+});
+
+describe('an error on the command line', () => {
+  it.each([
+    [['run'], 2, 'missing argument COMMAND'],
+    [['run', '--polices', 'x', '--', 'true'], 2, 'did you mean --policies?'],
+    [['run', 'agent.py', '--policies', 'x'], 2, 'after --'],
+    [['run', '--policies', 'x', '--port', 'eighty', '--', 'true'], 2, '--port'],
+    [['run', '--policies', '/does/not/exist', '--', 'true'], 125, 'cannot be read'],
+    [['run', '--policy', 'x', '--', 'true'], 2, 'did you mean --policies?'],
+    [['run', '--state', '--policies', 'x', '--', 'true'], 2, '--state needs a value'],
+    [['completion', '--policies', 'x'], 2, 'unknown flag --policies: this command has none'],
+    [
+      ['run', '--policies', 'x', '--user-issuer', 'y', '--user-claim', 'z', '--', 'true'],
+      2,
+      '--user-claim, --user-issuer: users are verified only with --user-keys FILE',
+    ],
+    [['run', '--join', '127.0.0.1:15580', '--', 'true'], 2, 'such as http://127.0.0.1:15580'],
+    [['rnu'], 2, 'did you mean run?'],
+    [['explain'], 2, 'missing argument ID'],
+    [['check'], 2, 'missing argument PATH'],
+  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+    const end = await flyball(words);
+    expect([end.code, end.out]).toEqual([code, '']);
+    expect(end.err).toContain(text);
+  });
+
+  it('two base URLs that differ are rejected: prompts must not go to a host that was not meant', async () => {
+    const end = await flyball(['run', '--policies', policies(), '--', 'true'], {
+      env: { OPENAI_BASE_URL: 'http://a.example/v1', OPENAI_API_BASE: 'http://b.example/v1' },
+    });
+    expect([end.code, end.err.includes('name different addresses')]).toEqual([125, true]);
+  });
+});
