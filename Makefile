@@ -56,11 +56,11 @@ unit: $(UNIT_NEEDS) ## run some tests of any tier: ONLY=test/core/bucket by path
 
 .PHONY: check
 check: build generated ## check types, lint, protobuf contracts, dead code and generated files
-	tsc -b
-	biome ci --colors=off .
-	buf lint
-	$(NODE) scripts/lint-words.ts
-	knip
+	$(NICE) tsc -b --checkers 1
+	$(NICE) biome ci --colors=off .
+	$(NICE) buf lint
+	$(NICE) $(NODE) scripts/lint-words.ts
+	$(NICE) knip
 
 .PHONY: format
 format: node_modules/.installed ## format the sources, and apply safe lint fixes
@@ -71,11 +71,17 @@ generate: node_modules/.installed ## regenerate protobuf code, CRDs, chart value
 	buf generate
 	for script in scripts/generate-*.ts; do $(NODE) $$script || exit 1; done
 
-# The tiers run side by side, so nothing that they read may be rebuilt or regenerated meanwhile.
+# Each line runs its targets side by side: one that waits much, and one that computes. Nothing that they read may be
+# rebuilt or regenerated meanwhile. Cluster tests measure rates, so only the checks run beside them, at a low priority.
+TOGETHER = $(MAKE) --no-print-directory --keep-going --jobs --output-sync=recurse --assume-old=build --assume-old=generated
+
 .PHONY: test-all
 test-all: test generated test-programs ## run the checks and every tier of tests, as CI does; needs root on Debian
-	@$(MAKE) --no-print-directory --keep-going --jobs --output-sync=target \
-	  --assume-old=build --assume-old=generated waiting-tiers computing-tiers
+	@status=0; \
+	$(TOGETHER) test-cluster check NICE=nice || status=1; \
+	$(TOGETHER) test-system test-slow || status=1; \
+	$(TOGETHER) test-model || status=1; \
+	exit $$status
 
 ##@ More
 

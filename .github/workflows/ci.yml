@@ -2,17 +2,25 @@ name: ci
 on:
   push: { branches: [main] }
   pull_request:
-  # Each night two jobs also run the upgrades and faults.
+  # Each night two jobs also run the upgrades, faults and long storms.
   schedule: [{ cron: '17 2 * * *' }]
 permissions:
   contents: read
-# One job for each tier of CONTRIBUTING.md.
+# One job for the checks, and one for each tier of CONTRIBUTING.md.
 jobs:
+  check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
+      - run: make check
   fast:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
       - run: make test
       - run: make demo
   slow:
@@ -20,28 +28,33 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
       - run: make test-slow
   system:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 90
     # The tier installs Debian's packages, builds etcd with Go, and makes network namespaces as root.
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: { node-version: 24, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
+      # Otherwise apt deletes its downloads before they are cached.
+      - run: rm -f /etc/apt/apt.conf.d/docker-clean
       - run: make test-system
-      - run: make faults
+      - run: make faults storms
         if: github.event_name == 'schedule'
   model:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-model
   cluster:
@@ -49,13 +62,11 @@ jobs:
     timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/cache
       - uses: actions/setup-go@v6
         with: { go-version: '1.26', cache: false }
       - uses: azure/setup-helm@v4
         with: { version: v3.19.0 }
-      # Each test file makes a cluster of its own.
-      - uses: helm/kind-action@v1
-        with: { install_only: true }
       - run: make ${{ github.event_name == 'schedule' && 'e2e' || 'test-cluster' }}
   # Lists changes of core/ that no test notices, and fails nothing.
   mutate:
@@ -66,4 +77,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 2 }
+      - uses: ./.github/actions/cache
       - run: make mutate FILES="$(git diff --name-only --diff-filter=d HEAD^1 -- core)"

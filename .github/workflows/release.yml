@@ -26,7 +26,7 @@ jobs:
         run: |
           version=v$(node --print 'require("./package.json").version')
           [ "$GITHUB_REF_NAME" = "$version" ] || { echo "the tag is $GITHUB_REF_NAME, but package.json has $version"; exit 1; }
-      - run: make test
+      - run: make test check
       - run: make release DOWNLOAD_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with: { name: release, path: dist/release, compression-level: 0, if-no-files-found: error }

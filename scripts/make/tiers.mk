@@ -2,7 +2,7 @@
 
 .PHONY: test-slow
 test-slow: build ## run the tests that need only Node, but take long: simulations, storms, large inputs
-	vitest run --project slow
+	vitest run --project 'slow*'
 
 .PHONY: test-system
 test-system: build ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
@@ -18,13 +18,6 @@ test-model: build model-servers ## run the tests on a real Ollama and llama-serv
 .PHONY: test-cluster
 test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults
 	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts'
-
-# The two halves of `make test-all`. Each runs its tiers in turn.
-.PHONY: waiting-tiers computing-tiers
-waiting-tiers: TIERS = test-cluster test-system
-computing-tiers: TIERS = check test-slow test-model
-waiting-tiers computing-tiers:
-	@$(MAKE) --no-print-directory --jobs=1 --assume-old=build --assume-old=generated $(TIERS)
 
 .PHONY: install
 install: node_modules/.installed ## only install the packages, into this folder
