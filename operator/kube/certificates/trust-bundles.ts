@@ -8,8 +8,11 @@ import type { Resource } from '../api/resource.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import type { OwnerReference } from './owner-reference.ts';
 
-/** A new pod rewrites a ConfigMap that is older than this, in case it was deleted. */
-const SURE_MS = 60_000;
+/**
+ * A new pod rewrites a ConfigMap that is older than this, in case it was deleted. Kubernetes takes longer to delete a
+ * namespace, so the first pod of a recreated one always gets its ConfigMap.
+ */
+const SURE_MS = 5_000;
 
 /**
  * The rewrite interval without new pods. The operator may not read these ConfigMaps, so only a write detects a

@@ -26,13 +26,13 @@ describe('the certificates that sidecars of a namespace trust', () => {
   });
   const told = (namespace: string): unknown => mapOf(api.at(bundleAt(namespace))?.data)['ca.crt'];
 
-  it('are written once for all pods that start together, and again after a while', async () => {
+  it('are written once for all pods that start together, and again in a namespace that was just recreated', async () => {
     await Promise.all(Array.from({ length: 300 }, () => bundles.ensure('a', 0)));
     expect([told('a'), writesOf(api)]).toEqual(['old\n', 1]);
-    await bundles.ensure('a', 59_000);
+    await bundles.ensure('a', 4_000);
     expect(writesOf(api)).toBe(1);
     api.delete(bundleAt('a'));
-    await bundles.ensure('a', 61_000);
+    await bundles.ensure('a', 5_001);
     expect(told('a')).toBe('old\n');
   });
 
