@@ -242,7 +242,7 @@ class RunawayAgent {
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;
-      // Unlike the stop of a policy, a quarantine names none.
+      // A quarantine's denial has no `policy`, unlike that of a policy's stop.
       if (denial.reason === 'STOPPED' && denial.policy === undefined && this.#anomaly !== undefined)
         this.#denied(this.#moment(this.#anomaly), undefined, QUARANTINE_MS);
       else

@@ -19,6 +19,7 @@ import { Admission, type AdmissionContext, Admissions } from '../../sidecar/call
 import type { EditableModelCall } from '../../sidecar/call/admission-step.ts';
 import type { AllowedCall } from '../../sidecar/call/allowed-call.ts';
 import type { CallRequest } from '../../sidecar/call/call-request.ts';
+import { MAX_HOLD_MS } from '../../sidecar/call/deadline.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
 import { AT_ONCE, type Waited } from '../../sidecar/call/waited.ts';
 import { TOP_UP_INTERVAL_MS } from '../../sidecar/front-ends/http/http-proxy.ts';
@@ -71,7 +72,7 @@ export class SimulatedSidecar {
   readonly #running = new Set<RunningCall>();
   /** The running calls that are charged for their time. */
   #timedCalls = 0;
-  /** How long the call that was denied last has waited. A denial itself does not say. */
+  /** The wait of the most recently denied call, which its result does not include. */
   #deniedAfter = AT_ONCE;
 
   constructor(options: SimulationOptions) {
@@ -111,7 +112,9 @@ export class SimulatedSidecar {
 
   /** Advances time until no call is held. */
   decideHeld(): void {
-    this.time.runWhile(() => this.#isHolding());
+    this.time.runWhile(() => this.#isHolding(), this.time.wallMs() + MAX_HOLD_MS);
+    if (this.#isHolding())
+      throw new Error('a call was held past its deadline: a step waits for a real timer or promise');
   }
 
   /** A call arrives now. `decided` is called once, now or when time has advanced. */

@@ -66,9 +66,9 @@ export class VirtualTime implements Clock, Timers {
     this.#nowMs = Math.max(this.#nowMs, untilMs);
   }
 
-  /** Runs timers while the condition holds. It must end without any other event. */
-  runWhile(condition: () => boolean): void {
-    while (condition() && this.#runNext(Number.POSITIVE_INFINITY));
+  /** Runs timers while the condition holds, but not beyond `wallMs`. */
+  runWhile(condition: () => boolean, wallMs: number): void {
+    while (condition() && this.#runNext(wallMs - this.#startMs));
   }
 
   /** Runs the earliest timer or response. False if none is due until `untilMs`. */
@@ -83,8 +83,7 @@ export class VirtualTime implements Clock, Timers {
       return true;
     }
     const isTimeout = this.#timeouts.nextMs === eventMs;
-    if (eventMs === Number.POSITIVE_INFINITY || !(isTimeout || this.#responses.nextMs === eventMs))
-      return false;
+    if (!isTimeout && this.#responses.nextMs !== eventMs) return false;
     this.#nowMs = eventMs;
     const action = isTimeout ? this.#timeouts.take()?.action : this.#responses.take();
     action?.();

@@ -25,19 +25,27 @@ export class SessionBounds {
     if (call.isFromModel === true) return undefined;
     const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
-    const applies = (rule: SessionRule): boolean => rule.mode === mode && isInScope(rule, call.tenant);
-    for (const { policy, maxSubagentDepth = depth, maxAgeMs } of rules.filter(applies)) {
-      if (depth > maxSubagentDepth) {
-        const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
-        return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
-      }
-      if (maxAgeMs !== undefined && ageMs >= maxAgeMs) {
-        const numbers = `a session ${maxAgeMs / 1_000} s, and this one began ${Math.floor(ageMs / 1_000)} s ago`;
-        return denySession('SESSION_TOO_OLD', policy, numbers);
-      }
+    for (const rule of rules) {
+      const denial =
+        rule.mode === mode && isInScope(rule, call.tenant) ? denialBy(rule, depth, ageMs) : undefined;
+      if (denial !== undefined) return denial;
     }
     return undefined;
   }
+}
+
+function denialBy(
+  { policy, maxSubagentDepth, maxAgeMs }: SessionRule,
+  depth: number,
+  ageMs: number,
+): Denial | undefined {
+  if (maxSubagentDepth !== undefined && depth > maxSubagentDepth) {
+    const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
+    return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
+  }
+  if (maxAgeMs === undefined || ageMs < maxAgeMs) return undefined;
+  const numbers = `a session ${maxAgeMs / 1_000} s, and this one began ${Math.floor(ageMs / 1_000)} s ago`;
+  return denySession('SESSION_TOO_OLD', policy, numbers);
 }
 
 /**

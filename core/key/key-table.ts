@@ -31,7 +31,7 @@ export type KeyBounds = {
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
-  /** The most keys of one rule that a sweep visits. Default: SWEPT_AT_ONCE. */
+  /** The most keys of one pool that a periodic sweep visits. Default: SWEPT_AT_ONCE. */
   readonly sweptAtOnce?: number;
 };
 
@@ -219,7 +219,7 @@ export class KeyTable {
     const pool = keys.pools[key.trust];
     const known = pool.own(key);
     if (known !== undefined) return known;
-    if (this.#isFull(pool, key)) this.sweep(nowMs);
+    if (this.#isFull(pool, key)) this.sweep(nowMs, SWEPT_AT_ONCE);
     if (this.#isFull(pool, key)) return undefined;
     // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except of a gauge:
     // that may be idle slots that are leased for the other key, and the new one would lack them as long.
@@ -233,11 +233,10 @@ export class KeyTable {
   }
 
   /** Evicts unused buckets, a batch at a time. Does nothing within a second of the last sweep. */
-  sweep(nowMs: number): void {
+  sweep(nowMs: number, sweptAtOnce = this.#bounds.sweptAtOnce ?? SWEPT_AT_ONCE): void {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
     this.#withheld.release();
-    const { sweptAtOnce = SWEPT_AT_ONCE } = this.#bounds;
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
       const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);

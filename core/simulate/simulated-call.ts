@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { Usage } from '../call/usage.ts';
-import { type Denial, type PolicyName, policyLabel } from '../denial/denial.ts';
+import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** What a call uses if it is allowed as it is. */
@@ -40,14 +40,21 @@ export function causeOfRule({ namespace, policy, limit }: LimitRule): OutcomeCau
   return { policy: policyLabel({ namespace, name: policy }), limit };
 }
 
-/** The cause for a part of a policy that is no limit. */
+/** The cause for a part of a policy other than a limit. */
 export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, field: string): OutcomeCause {
   return { policy: policyLabel(policy), limit: `(${field})` };
 }
 
+/** The policy field behind a reason. */
+const FIELDS: Readonly<Partial<Record<Reason, string>>> = {
+  TOOL_RESTRICTED: 'restricted tool',
+  STOPPED: 'stops',
+  SESSION_TOO_OLD: 'sessions',
+  SUBAGENT_TOO_DEEP: 'sessions',
+};
+
+/** The binding limit, or else the field or the reason. `policy` is '' if the denial names none. */
 export function causeOfDenial({ violations: [binding], policy, reason }: Denial): OutcomeCause {
   if (binding !== undefined) return { policy: policyLabel(binding.policy), limit: binding.limit };
-  if (policy === undefined) throw new Error('a call was denied by no policy');
-  if (reason === 'TOOL_RESTRICTED') return causeOfField(policy, 'restricted tool');
-  return causeOfField(policy, reason === 'STOPPED' ? 'stops' : 'sessions');
+  return { policy: policy === undefined ? '' : policyLabel(policy), limit: `(${FIELDS[reason] ?? reason})` };
 }

@@ -25,7 +25,7 @@ export function lackOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
 
-/** What `action: Ask` does when nobody answers. */
+/** What `action: Ask` does when no verdict arrives. */
 const UNASKED: OnLimit = { kind: 'Hold', maxWaitMs: undefined };
 
 /**

@@ -35,7 +35,7 @@ export type GovernorBounds = DeciderBounds & { readonly supportsShares?: boolean
 type GovernorPorts = UseStorage & {
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
-  /** They must follow the governor's clock. Default: those of the process. */
+  /** Timers on the governor's clock. Default: PROCESS_TIMERS. */
   readonly timers?: Timers;
 };
 
