@@ -6,7 +6,7 @@ SHELL := /bin/sh
 NODE := node_modules/node/bin/node
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
-# The first defines variables that later prerequisites use.
+# programs.mk comes first: later prerequisites use its variables.
 include $(addprefix scripts/make/,$(addsuffix .mk,programs tiers demos long-runs bench release))
 
 # A target is listed if its line has `## text`. `##@ text` begins a group.
@@ -56,11 +56,11 @@ unit: $(UNIT_NEEDS) ## run some tests of any tier: ONLY=test/core/bucket by path
 
 .PHONY: check
 check: build generated ## check types, lint, protobuf contracts, dead code and generated files
-	$(NICE) tsc -b --checkers 1
-	$(NICE) biome ci --colors=off .
-	$(NICE) buf lint
-	$(NICE) $(NODE) scripts/lint-words.ts
-	$(NICE) knip
+	tsc -b --checkers 1
+	biome ci --colors=off .
+	buf lint
+	$(NODE) scripts/lint-words.ts
+	knip
 
 .PHONY: format
 format: node_modules/.installed ## format the sources, and apply safe lint fixes
@@ -71,16 +71,19 @@ generate: node_modules/.installed ## regenerate protobuf code, CRDs, chart value
 	buf generate
 	for script in scripts/generate-*.ts; do $(NODE) $$script || exit 1; done
 
-# Each line runs its targets side by side: one that waits much, and one that computes. Nothing that they read may be
-# rebuilt or regenerated meanwhile. Cluster tests measure rates, so only the checks run beside them, at a low priority.
-TOGETHER = $(MAKE) --no-print-directory --keep-going --jobs --output-sync=recurse --assume-old=build --assume-old=generated
+# Tiers that wait for processes and sockets run in turn. The checks and the simulations of core/ never wait, and run
+# beside them on what CPU time is left. More at once is slower on two cores. Nothing may be rebuilt meanwhile.
+BUILT = $(MAKE) --no-print-directory --keep-going --assume-old=build --assume-old=generated
 
 .PHONY: test-all
-test-all: test generated test-programs ## run the checks and every tier of tests, as CI does; needs root on Debian
+test-all: test ## run the checks and every tier of tests, as CI does; needs root on Debian
 	@status=0; \
-	$(TOGETHER) test-cluster check NICE=nice || status=1; \
-	$(TOGETHER) test-system test-slow || status=1; \
-	$(TOGETHER) test-model || status=1; \
+	$(MAKE) --no-print-directory --keep-going generated test-programs || status=1; \
+	mkdir -p .cache; \
+	VITEST_MAX_WORKERS=1 nice $(BUILT) check test-slow SLOW='--project slow-core' >.cache/background.log 2>&1 & \
+	$(BUILT) test-cluster test-system test-slow test-model SLOW='--project slow --project slow-virtual-time' || status=1; \
+	wait $$! || status=1; \
+	cat .cache/background.log; \
 	exit $$status
 
 ##@ More

@@ -11,6 +11,7 @@ const state = mkdtempSync(join(tmpdir(), 'flyball-state-'));
 process.on('exit', () => rmSync(state, { recursive: true, force: true }));
 
 const SLOW = 'test/**/*.slow.test.ts';
+const SIMULATIONS = 'test/core/**/*.slow.test.ts';
 const SYSTEM = 'test/**/*.system.test.ts';
 const FAULTS = 'test/faults/*.system.test.ts';
 const MODEL = 'test/real-model/*.test.ts';
@@ -70,7 +71,9 @@ export default defineConfig({
     reporters: ['default', new SummaryReporter()],
     projects: [
       ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL]),
-      ...withVirtualTime('slow', 180_000, SLOW),
+      ...withVirtualTime('slow', 180_000, SLOW, [SIMULATIONS]),
+      // They never wait, so `make test-all` runs them at a low priority.
+      tier('slow-core', 1_200_000, [SIMULATIONS]),
       tier('system', 180_000, [SYSTEM], { exclude: [FAULTS] }),
       tier('faults', 180_000, [FAULTS]),
       tier('model', 180_000, [MODEL]),

@@ -1,4 +1,4 @@
-// Tests that change nothing of the installation, and so share one cluster. Add such a test here, in default-chart/.
+// Tests that do not modify the installation, and so share one cluster. Add such a test here, in default-chart/.
 
 import { afterAll, beforeAll, describe } from 'vitest';
 import { describeBypasses } from './default-chart/bypasses.ts';

@@ -91,7 +91,7 @@ describe('agents under the NetworkPolicy of the manual', () => {
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);
 
-  it('and the operator can be reached by an unrelated pod, but the data of etcd cannot', async () => {
+  it('leave only metrics and the operator open to an unrelated pod, not the data of etcd', async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

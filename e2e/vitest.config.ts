@@ -23,8 +23,8 @@ export default defineConfig({
     env: { GOGC: '400' },
     // Each poll starts kubectl, which takes the CPU from the cluster that it waits for.
     expect: { poll: { interval: 500 } },
-    // A cluster with agents keeps a third of a core busy. Tests of faults measure pauses.
-    maxWorkers: hasFaults ? 1 : availableParallelism(),
+    // Tests of faults measure pauses. More than two clusters would exceed the usual limits of inotify.
+    maxWorkers: hasFaults ? 1 : Math.min(2, availableParallelism()),
     reporters: ['verbose', new SummaryReporter()],
   },
 });

@@ -1,18 +1,25 @@
-// Runs a command, and fails if it has changed, added or removed a file that git does not ignore. Edits that were there
-// before do not count. Run: node scripts/unchanged.ts COMMAND [ARGUMENT...]
+// Runs a command, and fails if it has changed a tracked file, or added or removed one that git does not ignore. Edits
+// that were there before do not count. Run: node scripts/unchanged.ts COMMAND [ARGUMENT...]
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 
-/** The digest of each file below the current folder. */
-function readDigests(): ReadonlyMap<string, string> {
-  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
+function listFiles(...flags: readonly string[]): string[] {
+  const listed = execFileSync('git', ['ls-files', '-z', ...flags], {
     encoding: 'utf8',
     maxBuffer: Number.POSITIVE_INFINITY,
   });
-  const files = listed.split('\0').filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
-  return new Map(files.map((path) => [path, createHash('sha256').update(readFileSync(path)).digest('hex')]));
+  return listed.split('\0').filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+}
+
+/** The digest of each file below the current folder. That of an untracked file is '': it may be the log of this run. */
+function readDigests(): ReadonlyMap<string, string> {
+  const digestOf = (path: string): string => createHash('sha256').update(readFileSync(path)).digest('hex');
+  return new Map([
+    ...listFiles('--cached').map((path) => [path, digestOf(path)] as const),
+    ...listFiles('--others', '--exclude-standard').map((path) => [path, ''] as const),
+  ]);
 }
 
 const [command = '', ...args] = process.argv.slice(2);

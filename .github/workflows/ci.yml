@@ -38,14 +38,14 @@ jobs:
       image: golang:1.26-bookworm
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
+      # A cache is found only with the compressor that saved it, and docker-clean would delete apt's downloads.
+      - run: rm -f /etc/apt/apt.conf.d/docker-clean && apt-get update -qq && apt-get install -y -qq zstd
       - uses: actions/checkout@v5
       - uses: ./.github/actions/cache
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: { node-version: 24, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
-      # Otherwise apt deletes its downloads before they are cached.
-      - run: rm -f /etc/apt/apt.conf.d/docker-clean
       - run: make test-system
       - run: make faults storms
         if: github.event_name == 'schedule'

@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const CONFIG = join(import.meta.dirname, 'kind.yaml');
 
 /**
- * Starts a cluster in place of an earlier one of this name. `KUBE` in `given` selects the version, such as v1.35.12.
+ * Starts a cluster in place of an earlier one of this name. `KUBE` in `given` selects the version, such as v1.35.0.
  * Each cluster has its own kubeconfig, so the user's current context stays as it is, and no test can reach it.
  */
 export async function createKindCluster(name: string, given: NodeJS.ProcessEnv): Promise<Cluster> {
@@ -29,21 +29,23 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
   const image = given.KUBE ? ['--image', `kindest/node:${given.KUBE}`] : [];
   await kind('delete', 'cluster');
   await kind('create', 'cluster', '--config', CONFIG, '--wait', '2m', ...image);
+  const folders = await run('sh', ['-c', 'dirname "$(command -v kind)"; dirname "$(command -v kubectl)"']);
+  const shell = `KUBECONFIG=${kubeconfig} PATH=${folders.replaceAll('\n', ':')}$PATH`;
   return {
     run,
     onNode: (command) => run('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),
     load: (archive) => kind('load', 'image-archive', archive),
     // kind's network plugin always enforces them.
     enforceNetworkPolicies: async () => undefined,
-    command: `KUBECONFIG=${kubeconfig}`,
-    end: `KUBECONFIG=${kubeconfig} ${await run('sh', ['-c', 'printf %s "$(command -v kind)"'])} delete cluster --name ${name}`,
+    command: shell,
+    end: `${shell} kind delete cluster --name ${name}`,
     stop: () => kind('delete', 'cluster'),
   };
 }
 
-/** A PATH with kind, kubectl and helm. The user's own come first. The Makefile builds kind. */
+/** A PATH with kubectl and helm. The user's own come first. The Makefile puts kind on the PATH. */
 async function findPrograms(env: NodeJS.ProcessEnv): Promise<string> {
   const ifMissing = 'command -v kubectl >/dev/null && command -v helm >/dev/null || "$0"';
   const installed = await runProgram('sh', ['-c', ifMissing, join(ROOT, 'scripts/kube-programs')], { env });
-  return [env.PATH, join(ROOT, '.cache/kind'), installed.trim()].filter(Boolean).join(':');
+  return [env.PATH, installed.trim()].filter(Boolean).join(':');
 }

@@ -33,7 +33,7 @@ bench-runaways: build-bench ## measure the calls and dollars that each kind of r
 	$(NODE) bench/main.ts runaways
 
 .PHONY: bench-cluster
-bench-cluster: build-bench etcd ## measure the overhead on a Kubernetes cluster
+bench-cluster: build-bench etcd testbed ## measure the overhead on a Kubernetes cluster
 	$(NODE) bench/main.ts cluster
 
 # Each `.installed` lists the versions, for the table.

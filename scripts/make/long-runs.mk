@@ -71,7 +71,7 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 ##@ Long runs: clusters
 
 .PHONY: e2e
-e2e: build etcd testbed ## run all cluster tests, also the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.12 selects the version
+e2e: build etcd testbed ## run all cluster tests, also the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.0 selects the version
 	vitest run --config e2e/vitest.config.ts
 
 .PHONY: e2e-faults

@@ -1,7 +1,12 @@
 # Installs the programs that tests need, into .cache/ and .venv/ or the user's cache.
 
+# It comes before the user's own kind, which may be too old to enforce NetworkPolicies.
+KIND_VERSION := v0.33.0
+KIND := .cache/kind-$(KIND_VERSION)/kind
+export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
+
 # What the tests of the tier `system` need, apart from the system's packages.
-SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint .cache/kind/kind .venv/.installed .cache/proof/envoy/.installed
+SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed
 
 # Everything that the tiers `system` and `cluster` install. It needs no Node, so CI runs it beside `make test`.
 .PHONY: test-programs
@@ -18,15 +23,13 @@ etcd:
 kube-programs:
 	@scripts/kube-programs >/dev/null
 
-KIND := v0.33.0
-
-.cache/kind/kind:
+$(KIND):
 	@command -v go >/dev/null || { echo "Go is needed to build kind, on Debian: apt-get install golang-go"; exit 1; }
-	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/kind/cmd/kind@$(KIND)
+	GOBIN=$(CURDIR)/$(@D) go install sigs.k8s.io/kind/cmd/kind@$(KIND_VERSION)
 
 # What is needed to start a cluster.
 .PHONY: testbed
-testbed: $(if $(FLYBALL_TESTBED),,.cache/kind/kind)
+testbed: $(if $(FLYBALL_TESTBED),,$(KIND))
 	@$(if $(FLYBALL_TESTBED),scripts/system-packages e2e,true)
 
 .PHONY: model-servers

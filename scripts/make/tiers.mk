@@ -1,8 +1,10 @@
 ##@ Test tiers, and parts of other targets
 
+SLOW := --project 'slow*'
+
 .PHONY: test-slow
 test-slow: build ## run the tests that need only Node, but take long: simulations, storms, large inputs
-	vitest run --project 'slow*'
+	vitest run $(SLOW)
 
 .PHONY: test-system
 test-system: build ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more

@@ -16,8 +16,11 @@ function runUnchanged(command: string) {
   return spawnSync(process.execPath, [SCRIPT, 'sh', '-c', command], { cwd, encoding: 'utf8' });
 }
 
-it('edits from before, the same content written again, and ignored files pass', () => {
-  expect(runUnchanged('echo edit >page; touch dist')).toMatchObject({ status: 0, stderr: '' });
+it('edits from before, the same content written again, ignored files and a growing log pass', () => {
+  expect(runUnchanged('echo edit >page; touch dist; echo line >>new')).toMatchObject({
+    status: 0,
+    stderr: '',
+  });
 });
 
 it('each changed, added and removed file is named', () => {

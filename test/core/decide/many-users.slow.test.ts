@@ -16,9 +16,9 @@ const SWEEP_MS = 600_000;
 /** docs/kubernetes/security.md says where it goes. */
 const MOST_BYTES = 160 * 2 ** 20;
 
-it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, {
-  timeout: 240_000,
-}, async ({ annotate }) => {
+it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, async ({
+  annotate,
+}) => {
   const decider = new Decider(DECIDER_BOUNDS, { saved: [] });
   const rules = [
     createRule({ limit: 'hour', per: ['user'], shape: { capacity: 2, limit: 2, windowMs: HOUR_MS } }),

@@ -138,9 +138,7 @@ function heapBytes(): number {
 }
 
 describe(`${FLOOD} unverified users at one agent`, () => {
-  it('leave memory bounded, verified users alone and every limit as strict', { timeout: 240_000 }, async ({
-    annotate,
-  }) => {
+  it('leave memory bounded, verified users alone and every limit as strict', async ({ annotate }) => {
     const world = new World();
     const emptyBytes = heapBytes();
     const grownBytes: number[] = [];

@@ -68,9 +68,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   return { owner, call, callAll };
 }
 
-it(`${USERS} users a day each have their own limit per hour and budget per day`, {
-  timeout: 240_000,
-}, async ({ annotate }) => {
+it(`${USERS} users a day each have their own limit per hour and budget per day`, async ({ annotate }) => {
   const { owner, call, callAll } = createOwner([HOUR, DAY]);
   const emptyBytes = heapBytes();
   callAll(USERS, (23 * HOUR_MS * AT_ONCE) / USERS);
@@ -95,7 +93,7 @@ it('what a sidecar may have spent of any bucket is charged to all, with little m
   expect(call(0, 1, { equalParts: [part] })).toHaveLength(1);
   expect(heapBytes() - beforeBytes).toBeLessThan(20 * 2 ** 20);
   expect(call(14_000, 1)).toHaveLength(1);
-}, 60_000);
+});
 
 it('a bucket that is forgotten while a write is under way is deleted by the next one', () => {
   const { owner, call, callAll } = createOwner([HOUR]);

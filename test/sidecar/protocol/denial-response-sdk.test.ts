@@ -1,4 +1,4 @@
-// The error class and the message that the official SDKs make of a denial that they must not retry. Retries take real
+// The error class and the message that the official SDKs raise for a denial that they must not retry. Retries take real
 // time, so test/sdk/matrix.system.test.ts shows those.
 
 import { createServer } from 'node:http';

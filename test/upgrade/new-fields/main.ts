@@ -14,7 +14,10 @@ const RELEASED = join(CHECKOUT, 'bin/flyball');
 const CURRENT = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
 
 // Only 0.2 needs this. Sidecars of 0.1 reject a whole revision for one unknown field, and those of 0.3 know all fields.
-if (!basename(CHECKOUT).startsWith('c1a7f773')) process.exit(0);
+if (!basename(CHECKOUT).startsWith('c1a7f773')) {
+  console.log('skipped: unknown policy fields are tested only with RELEASED=0.2');
+  process.exit(0);
+}
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 /** A budget for the tool of the same name. */
