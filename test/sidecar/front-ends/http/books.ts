@@ -17,7 +17,7 @@ export async function readLimits(
 ): Promise<LimitsView> {
   const response = await fetch(`${url}${agentPath}/v1/limits`, { headers });
   if (response.status !== 200) throw new Error(`GET /v1/limits was answered ${response.status}`);
-  // The endpoint promises this shape; own-routes.test.ts holds it to that.
+  // The endpoint promises this shape; own-routes.slow.test.ts holds it to that.
   return (await response.json()) as LimitsView;
 }
 
