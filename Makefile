@@ -51,7 +51,7 @@ UNIT_NEEDS := node_modules/.installed \
   $(if $(filter test/real-model/%,$(SELECTED)),model-servers)
 
 .PHONY: unit
-unit: $(UNIT_NEEDS) ## run some tests of any tier: ONLY=test/core/bucket by path, TEST='some words' by name
+unit: $(UNIT_NEEDS) ## run some tests in test/: ONLY=test/core/bucket by path, TEST='some words' by name
 	vitest run $(or $(ONLY),--project 'fast*') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: check

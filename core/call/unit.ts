@@ -6,12 +6,12 @@
 // 3. Give it a reason in RATE_REASONS* (core/decide/deny.ts). A new reason also goes into REASONS*
 //    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
 // 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual use: `actualOf`
-//    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and call-request.ts,
+//    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and
 //    call-request.ts and reported-use.ts in sidecar/front-ends/grpc/.
 // 5. If it is counted in fractions (USD is, in millionths): STEPS_PER_NUMBER (core/policy/value/amount.ts) and
 //    `toWords` (core/denial/amount.ts).
 // 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`
-//    (core/chain/chain.ts). Only tools cost it: TOOL_UNITS (core/policy/rules/effect-rules.ts) and
+//    (core/chain/chain.ts). Only tools cost it: `checkToolUnit` (core/policy/rules/effect-rules.ts) and
 //    core/policy/agent-tools.ts. Every call costs exactly one: COUNTED in effect-rules.ts,
 //    core/call/cost.ts, core/policy/strict.ts and sidecar/steps/joint-calls.ts.
 // 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in

@@ -18,8 +18,8 @@ test-model: build model-servers ## run the tests on a real Ollama and llama-serv
 
 # These need Docker and Go for kind, or FLYBALL_TESTBED: see CONTRIBUTING.md#clusters.
 .PHONY: test-cluster
-test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults
-	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts'
+test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults; ONLY=keys selects files
+	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts' $(ONLY)
 
 .PHONY: install
 install: node_modules/.installed ## only install the packages, into this folder
