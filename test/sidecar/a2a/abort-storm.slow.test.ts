@@ -50,14 +50,17 @@ function abortOne(url: string, point: string): Promise<void> {
   });
 }
 
-it(`${ABORTS} aborted streams leave every gauge at zero, and few tasks in the store`, {
+/** Fewer would not fill the store. */
+const STREAMS = Math.max(ABORTS, 1_000);
+
+it(`${STREAMS} aborted streams leave every gauge at zero, and few tasks in the store`, {
   timeout: 240_000,
 }, async () => {
   const agent = await startAgent();
   const governed = await govern(policyOf(['{name: slots, unit: Concurrency, max: 2000}']), {
     a2a: agent.url,
   });
-  let left = ABORTS;
+  let left = STREAMS;
   const work = async (): Promise<void> => {
     while (left > 0) await abortOne(`${governed.url}/upstream/a2a`, POINTS[--left % POINTS.length] ?? '');
   };
@@ -70,6 +73,6 @@ it(`${ABORTS} aborted streams leave every gauge at zero, and few tasks in the st
     ],
     (gauges) => gauges.every((gauge) => gauge === 0),
   );
-  expect(agent.counts.begun).toBeGreaterThan(0.6 * ABORTS);
+  expect(agent.counts.begun).toBeGreaterThan(0.6 * STREAMS);
   expect(await listTasks(governed.url)).toHaveLength(250);
 });
