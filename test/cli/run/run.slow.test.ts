@@ -71,7 +71,7 @@ describe('the command', () => {
     expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);
   });
 
-  it('goes on under a policy with a time zone that only earlier versions accepted, and is warned', async () => {
+  it('still runs under a policy with a time zone that only earlier versions accepted, and is warned', async () => {
     const budget = 'budget: {limit: 100, period: Day, timeZone: PST}';
     const stored = createFolder({ 'p.yaml': policyOf([`{name: day, unit: Requests, ${budget}}`]) });
     const end = await flyball(runWords(stored.pathOf('p.yaml'), [], nodeCommand(ASK)), {

@@ -32,7 +32,7 @@ type Scenario = {
 const oneOf = (...texts: string[]): fc.Arbitrary<string> => fc.constantFrom(...texts);
 const between = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
 
-/** Draws each part of a text. */
+/** Generates strings from a template whose placeholders are arbitraries. */
 function text(words: TemplateStringsArray, ...parts: fc.Arbitrary<string | number>[]): fc.Arbitrary<string> {
   return fc.tuple(...parts).map((drawn) => String.raw(words, ...drawn));
 }
