@@ -1,7 +1,8 @@
-// The setting `--capture` of `flyball run`, and what the sidecar must know for it.
+// The settings `--capture` and `--base-urls` of `flyball run`, and what the sidecar must know for them.
 
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
+import { BASE_URL_MODES } from '../../lib/agent-env/base-urls.ts';
 import { ROOT_VARIABLES } from '../../lib/agent-env/capture-variables.ts';
 import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import type { CaptureWish } from '../../sidecar/front-ends/capture/captured.ts';
@@ -10,8 +11,14 @@ export const CAPTURE = {
   flag: '--capture',
   env: 'FLYBALL_CAPTURE',
   parser: oneOf(['off', 'hooks', 'all'] as const),
-  default: 'hooks',
-  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). See docs/guides/agents-and-providers.md#capture.',
+  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). By default all for a known agent and for a command that cannot load the hooks, and otherwise hooks. See docs/guides/agents-and-providers.md#capture.',
+} as const;
+
+export const BASE_URLS = {
+  flag: '--base-urls',
+  env: 'FLYBALL_BASE_URLS',
+  parser: oneOf(BASE_URL_MODES),
+  doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which makes --capture default to all). By default keep for a known agent under --capture all, and otherwise override. See docs/guides/agents-and-providers.md#base-urls.",
 } as const;
 
 export type CaptureMode = 'off' | CaptureWish['mode'];
@@ -22,6 +29,16 @@ const SYSTEM_ROOTS = [
   '/etc/pki/tls/certs/ca-bundle.crt',
   '/etc/ssl/cert.pem',
 ];
+
+/** The user's proxy for HTTPS; '' if there is none. */
+export function proxyOf(env: NodeJS.ProcessEnv): string {
+  return env.https_proxy || env.HTTPS_PROXY || env.all_proxy || env.ALL_PROXY || '';
+}
+
+/** No tunnel goes through a SOCKS proxy, so under `all` every other host would be out of reach. */
+export function hasSocksProxy(env: NodeJS.ProcessEnv): boolean {
+  return /^socks/i.test(proxyOf(env));
+}
 
 /** The file of the system's roots; undefined if there is none. */
 export function findSystemRoots(): string | undefined {

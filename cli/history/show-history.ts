@@ -13,7 +13,7 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from '../terminal/table.ts';
-import { nameModels } from '../terminal/usage-table.ts';
+import { describeSubscriptions, nameModels } from '../terminal/usage-table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
 import type { UsageRequest } from './history-flags.ts';
@@ -63,8 +63,13 @@ export async function showHistory(
     terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES), 'guessedUsd'], ...rows.map(toCsvCells)]));
   else {
     const time = describeSpan(request, now);
+    const style = outStyle(terminal);
+    const byUpstream = await source.query({ ...query, by: ['upstream'] });
+    const notes = describeSubscriptions(byUpstream).flatMap((note) => wrapLine(note, style.columns));
     terminal.out(
-      rows.length === 0 ? toNothing(source, time) : toTable(rows, request, time, outStyle(terminal)),
+      rows.length === 0
+        ? toNothing(source, time)
+        : [toTable(rows, request, time, style), ...notes.map((line) => `${line}\n`)].join(''),
     );
   }
   return EXIT.ok;

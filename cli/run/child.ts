@@ -1,8 +1,10 @@
 // Runs the governed command: its output is untouched, its exit code and signals pass through.
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
+import { getSystemErrorMap } from 'node:util';
 import { EXIT } from '../command/command.ts';
 
 /** How the command ended. */
@@ -22,35 +24,35 @@ const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']
 const LAST_OUTPUT_MS = 1_000;
 
 /** Starts the command and waits for its end. It shares the terminal, unless `attach` takes its input and output. */
-export function runChild(
+export async function runChild(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
   attach?: (input: Writable, output: Readable) => void,
 ): Promise<ChildEnd> {
   const [file = '', ...args] = command;
-  return new Promise((resolve) => {
-    const forward = (signal: NodeJS.Signals): void => {
-      if (process.stdin.isTTY && FROM_TERMINAL.has(signal)) return;
-      child.kill(signal);
-    };
-    // Listen before the command starts. Otherwise an early signal would end this process and orphan the command.
-    for (const signal of FORWARDED) process.on(signal, forward);
-    const child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
+  let child: ChildProcess | undefined;
+  const forward = (signal: NodeJS.Signals): void => {
+    if (process.stdin.isTTY && FROM_TERMINAL.has(signal)) return;
+    child?.kill(signal);
+  };
+  // Listen before the command starts. Otherwise an early signal would end this process and orphan the command.
+  for (const signal of FORWARDED) process.on(signal, forward);
+  try {
+    // It throws some errors, and emits others.
+    child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
     const { stdin, stdout } = child;
     if (stdin && stdout) {
       attach?.(stdin, stdout);
       child.once('exit', () => closeWhenRead(stdout));
       killWithUs(child);
     }
-    const finish = (end: ChildEnd): void => {
-      for (const signal of FORWARDED) process.off(signal, forward);
-      resolve(end);
-    };
-    child.once('error', (error: NodeJS.ErrnoException) => finish(notStarted(file, error)));
-    child.once('exit', (code, signal) =>
-      finish(signal === null ? { kind: 'exited', code: code ?? 0 } : { kind: 'killed', signal }),
-    );
-  });
+    const [code, signal] = await once(child, 'exit');
+    return signal === null ? { kind: 'exited', code } : { kind: 'killed', signal };
+  } catch (error) {
+    return notStarted(file, error as NodeJS.ErrnoException); // Errors of node:child_process carry a code.
+  } finally {
+    for (const signal of FORWARDED) process.off(signal, forward);
+  }
 }
 
 /**
@@ -81,12 +83,13 @@ export function exitCodeOf(end: ChildEnd): number {
 }
 
 function notStarted(file: string, error: NodeJS.ErrnoException): ChildEnd {
-  if (error.code === 'ENOENT') {
+  if (error.code === 'ENOENT' || file === '') {
     return { kind: 'not-started', code: EXIT.notFound, problem: `${file}: command not found` };
   }
+  const [code = error.code, cause = 'unknown error'] = getSystemErrorMap().get(error.errno ?? 0) ?? [];
   return {
     kind: 'not-started',
     code: EXIT.notExecutable,
-    problem: `${file}: cannot be started (${error.code ?? 'unknown error'})`,
+    problem: `${file}: cannot be started (${code}): ${cause}`,
   };
 }

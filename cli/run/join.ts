@@ -16,6 +16,7 @@ import { type SettingParser, url } from '../../lib/runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
@@ -100,8 +101,12 @@ type JoinOptions = {
 export async function join(
   base: URL,
   agent: string,
-  { env, version, needsProxy, server = base }: JoinOptions,
+  { env: given, version, needsProxy, server = base }: JoinOptions,
 ): Promise<JoinResult> {
+  // A base URL that `serve` printed already points at this sidecar, and is no upstream.
+  const env = Object.fromEntries(
+    Object.entries(given).filter(([, value]) => !isSidecarAt(URL.parse(value ?? ''), Number(base.port))),
+  );
   const own = ownUpstreams(env);
   if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);

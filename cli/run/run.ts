@@ -1,9 +1,5 @@
 // `flyball run -- COMMAND...`: governs one command, with its own sidecar or with a shared one.
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { isUsed, type NamedUpstreams, standardProviders } from '../../lib/agent-env/base-urls.ts';
-import { setupHintOf } from '../../lib/agent-env/clients.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
@@ -12,30 +8,22 @@ import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type CommandCapture, captureCommand } from '../capture/capture-command.ts';
-import { CAPTURE, type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
-import { hasOldNode } from '../capture/old-node.ts';
-import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
+import { BASE_URLS, CAPTURE, type CaptureMode } from '../capture/capture-setting.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import {
-  describeUnclearProviders,
-  findBedrockFix,
-  governedEnvironment,
-  grpcEnvironment,
-  withForwardProxy,
-} from '../serve/environment.ts';
+import { describeUnclearProviders } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
-import { redirectClients } from './client-command.ts';
-import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
+import { clientLimitsProblem } from './clients/claude-code.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
-import { geminiApiBase, withGeminiApiBase } from './gemini-api-base.ts';
-import { geminiEnvironment } from './gemini-cli.ts';
+import { setUpCommand } from './command-setup.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
+import { describeUngoverned } from './ungoverned.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -53,6 +41,7 @@ const TABLE = {
   },
   ...MEMBER_SETTINGS,
   capture: CAPTURE,
+  baseUrls: BASE_URLS,
   clientLimits: {
     flag: '--client-limits',
     env: 'FLYBALL_CLIENT_LIMITS',
@@ -75,24 +64,12 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'clientLimits',
   'forwardProxy',
   'capture',
+  'baseUrls',
   'token',
   'ca',
   'cert',
   'key',
 ]);
-
-type GovernedCommand = {
-  readonly settings: {
-    readonly upstreams: NamedUpstreams | undefined;
-    readonly capture: CaptureMode;
-    readonly clientLimits: boolean;
-  };
-  readonly rest: readonly string[];
-  readonly terminal: Terminal;
-};
-
-/** Under `--capture off` these providers keep their base URLs, unless the user names them. */
-const ONLY_WITH_CAPTURE: ReadonlySet<string> = new Set(['aws-anthropic', 'azure-anthropic']);
 
 /** Governs one command. */
 export const run: Command<typeof TABLE> = {
@@ -114,7 +91,8 @@ export const run: Command<typeof TABLE> = {
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
-    'Calls of Node and Python that go to a model host by another address are captured: docs/guides/agents-and-providers.md#capture.\n' +
+    'Calls that go to a model host by another address are captured: docs/guides/agents-and-providers.md#capture. A known\n' +
+    'agent, such as claude or codex, gets no base URL, and all its calls are captured.\n' +
     `These providers are governed too if the environment has their variables (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
@@ -149,28 +127,20 @@ export const run: Command<typeof TABLE> = {
       terminal.err(`flyball run: ${problem}\n`);
       return EXIT.usage;
     }
-    const { capture: mode, join } = invocation.settings;
+    const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
+    const { mode } = setup.plan;
     const capture = mode === 'off' ? undefined : { mode, ...startCertifier() };
-    const isNodeOld = mode !== 'off' && hasOldNode(invocation.rest, terminal.env);
-    const client = redirectClients(invocation.rest, terminal, {
-      ...invocation.settings,
-      isShared: join !== undefined,
-    });
-    const given = { ...invocation.settings, ...client.settings };
-    const settings = mode === 'off' ? given : withCapturedHosts(given, terminal.env);
+    const settings = { ...invocation.settings, ...setup.settings };
     const screen = new DrawnTerminal(terminal.err);
     const beside = {
       ...terminal,
       err: (text: string) => screen.say(text),
       alert: (text: string) => screen.alert(text),
     };
-    const wish = {
-      ...invocation,
-      settings,
-      terminal: beside,
-      capture,
-    };
-    const governor = await findGovernorOf(wish, invocation.rest);
+    const governor = await findGovernorOf(
+      { ...invocation, settings, terminal: beside, capture },
+      invocation.rest,
+    );
     if (governor.kind === 'none') {
       capture?.cancel();
       screen.end();
@@ -178,59 +148,17 @@ export const run: Command<typeof TABLE> = {
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-    const own = { env: terminal.env, isNodeOld: await isNodeOld };
-    const hooked = captureCommand(toCommandEnvironment(wish, governor), own, governor.captured);
-    terminal.err(describeStart(wish, governor, hooked));
-    const redirected = client.redirect({ words: invocation.rest, env: hooked.env }, governor.url);
-    const end = await runChild(redirected.words, redirected.env);
-    hooked.remove();
+    const captured = captureCommand(setup.plan, governor.captured, beside);
+    const command = setup.finish(governor, captured);
+    terminal.err(describeStart({ ...invocation, settings }, governor, captured, command.warnings));
+    const end = await runChild(command.words, command.env);
+    captured.remove();
     const usage = await governor.leave();
     screen.end();
-    terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage }));
+    terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage, capture: mode }));
     return exitCodeOf(end);
   },
 };
-
-const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
-  baseUrlVariables.slice(0, 1),
-);
-
-const OLLAMA_HINTS = {
-  off: 'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
-  on: 'flyball: if a native program calls Ollama, set OLLAMA_HOST=127.0.0.1:11434\n',
-} as const;
-
-const CAPTURE_LEADS = {
-  hooks:
-    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates needs --upstream NAME=API+URL',
-  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates, name that with --upstream NAME=API+URL',
-} as const;
-
-/** Variables that give an AWS SDK a region or credentials. */
-const AWS_VARIABLE =
-  /^AWS_(?:(?:DEFAULT_)?REGION|PROFILE|ACCESS_KEY_ID|ROLE_ARN|CONFIG_FILE|SHARED_CREDENTIALS_FILE|CONTAINER_CREDENTIALS_\w+)$/;
-
-/** What `flyball run` was given. */
-type EndedCommand = {
-  readonly words: readonly string[];
-  readonly env: NodeJS.ProcessEnv;
-  readonly upstreams: NamedUpstreams | undefined;
-  readonly isJoined: boolean;
-  readonly capture: CaptureMode;
-};
-
-/** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
-function withCapturedHosts(
-  settings: RunInvocation['settings'],
-  env: NodeJS.ProcessEnv,
-): RunInvocation['settings'] {
-  const cas = [settings.podCas ?? [], findAgentCas(env)].flat();
-  return {
-    ...settings,
-    podCas: cas.join(':') || undefined,
-    upstreams: settings.join === undefined ? withGeminiApiBase(settings.upstreams, env) : undefined,
-  };
-}
 
 function limitsProblem({ settings, terminal }: RunInvocation): string | undefined {
   return settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined;
@@ -247,6 +175,8 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
     return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
+  if (settings.baseUrls === 'keep' && (settings.capture === 'off' || settings.clientLimits))
+    return `${given.get('baseUrls')}: keep cannot be combined with ${settings.clientLimits ? '--client-limits' : '--capture off'}`;
   // An empty variable is more likely a mistake in a script than the wish to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
@@ -261,24 +191,29 @@ function describeStart(
   { settings, terminal: { env } }: RunInvocation,
   governor: Extract<CommandGovernor, { kind: 'found' }>,
   capture: CommandCapture,
+  warnings: readonly string[],
 ): string {
   return (
     (settings.summary === 'text' ? capture.note : '') +
     describeIdleToolRules(governor.policies, settings, governor.providers, env) +
-    describeUnclearProviders(
-      env,
-      settings.upstreams,
-      settings.join === undefined ? settings.capture : 'joined',
-    ) +
+    describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture.mode : 'joined') +
     governor.warnings +
-    capture.warnings
+    [...capture.warnings, ...warnings].map((warning) => `flyball: warning: ${warning}\n`).join('')
   );
 }
 
 function describeEnd(
   { settings, rest, terminal }: RunInvocation,
   end: ChildEnd,
-  { heading, usage }: { readonly heading: string; readonly usage: readonly UsageRow[] | undefined },
+  {
+    heading,
+    usage,
+    capture,
+  }: {
+    readonly heading: string;
+    readonly capture: CaptureMode;
+    readonly usage: readonly UsageRow[] | undefined;
+  },
 ): string {
   if (end.kind === 'not-started') return `flyball run: ${end.problem}\n`;
   if (usage === undefined) {
@@ -295,58 +230,7 @@ function describeEnd(
     env: terminal.env,
     upstreams: settings.upstreams,
     isJoined: settings.join !== undefined,
-    capture: settings.capture,
+    capture,
   };
   return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
-}
-
-/** The user's environment, with its base URLs at the sidecar. */
-function toCommandEnvironment(
-  { settings: { upstreams, capture, clientLimits }, rest, terminal }: GovernedCommand,
-  { url, providers, proxy, grpcTarget }: Extract<CommandGovernor, { kind: 'found' }>,
-): NodeJS.ProcessEnv {
-  const isCaptured = capture !== 'off';
-  const overridden = providers.filter(
-    ({ name }) => isCaptured || upstreams?.has(name) || !ONLY_WITH_CAPTURE.has(name),
-  );
-  // Gemini CLI runs in Node, so with an API key it needs no base URL to be captured.
-  const ofGemini =
-    isCaptured && terminal.env.GEMINI_API_KEY ? { ...terminal, err: () => undefined } : terminal;
-  const env = geminiEnvironment(rest, ofGemini, {
-    ...withForwardProxy(governedEnvironment(terminal.env, url, overridden, upstreams), proxy),
-    ...(isCaptured && geminiApiBase(url, upstreams, terminal.env)),
-    ...grpcEnvironment(grpcTarget),
-  });
-  return clientLimits ? clientLimitsEnvironment(env) : env;
-}
-
-/** Says how to point the agent at the sidecar; '' if any call arrived. */
-export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
-  // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
-  if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
-  const { words, env, upstreams, isJoined, capture } = command;
-  const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
-  const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
-  const lead = setupHintOf(words);
-  const ofOllama =
-    lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
-  return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
-}
-
-/** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */
-function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
-  return PROVIDERS.some(
-    (provider) => provider.name === 'ollama' && !isUsed(provider, env) && !upstreams?.has('ollama'),
-  );
-}
-
-function mayCallAws(env: NodeJS.ProcessEnv): boolean {
-  if (Object.keys(env).some((name) => env[name] && AWS_VARIABLE.test(name))) return true;
-  return env.HOME !== undefined && existsSync(join(env.HOME, '.aws'));
-}
-
-/** Built lazily: loading the locale data takes 50 ms and some memory. */
-function usualLead(): string {
-  const names = new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(VARIABLES);
-  return `an agent must read its address from ${names}`;
 }

@@ -8,13 +8,13 @@ import {
   findAwsDoubt,
   isOverriddenUnnamed,
   isUsed,
+  loopbackVariables,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
   rootOf,
   usualAddresses,
   usualUrl,
-  withLoopback,
 } from '../../lib/agent-env/base-urls.ts';
 import { knownEnvironments } from '../../lib/agent-env/container-variables.ts';
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
@@ -168,6 +168,15 @@ function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
   return isPublic ? `https://bedrock-runtime.${region}.amazonaws.com` : 'URL';
 }
 
+/** The upstream that this value of a base URL variable names; undefined if it is not valid. */
+export function parseBaseUrl(provider: ProviderAddress, value: string): URL | undefined {
+  // Only the program that reads an env file knows how it expands references.
+  const found = value.includes('$')
+    ? undefined
+    : urlOf(provider, { [provider.baseUrlVariables[0] ?? '']: value });
+  return found?.kind === 'valid' ? found.url : undefined;
+}
+
 function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
   const found = baseUrlOf(provider, env);
   if (found.kind === 'valid' && !provider.isVersionInBaseUrl && provider.looseUrls === undefined)
@@ -231,8 +240,7 @@ export function governedEnvironment(
   return {
     ...withoutNoticeSecrets(env),
     ...baseUrls(providers, base, usualAddresses(providers), { env, named }),
-    NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
-    no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
+    ...loopbackVariables(env),
   };
 }
 

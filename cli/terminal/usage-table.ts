@@ -5,6 +5,7 @@ import { toUsd } from '../../core/call/usd.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from './table.ts';
@@ -48,6 +49,18 @@ function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum)
   return [toGuessNote(`$${toUsd(guessedMicros)}`, nameModels(models))];
 }
 
+/** The footnote for the dollars of calls that a subscription pays for; none if there are no such dollars. */
+export function describeSubscriptions(
+  rows: readonly { readonly upstream?: string; readonly spendMicros: number }[],
+): string[] {
+  return PROVIDERS.filter(({ isSubscription }) => isSubscription).flatMap(({ name }) => {
+    const micros = rows.reduce((sum, row) => sum + (row.upstream === name ? row.spendMicros : 0), 0);
+    return micros > 0
+      ? `$${toUsd(micros)} at ${name} is a list-price equivalent: a subscription pays for those calls.`
+      : [];
+  });
+}
+
 /** The distinct names for a footnote, or their count if there are many. */
 export function nameModels(models: readonly string[]): string {
   const names = [...new Set(models)];
@@ -88,6 +101,7 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
     ...(hasModelTools ? [TOTAL_NOTE] : []),
     ...describeEstimates(total),
     ...describeGuesses(rows, total),
+    ...describeSubscriptions(rows),
   ];
   const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);
   return `${[...lines, ...notes.flatMap((note) => wrapLine(note, style.columns))].join('\n')}\n`;

@@ -32,6 +32,7 @@ export const SHELL_TOOLS = [
   ],
   ...['run_shell_command', 'run_shell', 'run_command', 'run_terminal_cmd', 'run_in_terminal', 'terminal'],
   ...['execute_command', 'execute_bash', 'start_process', 'run_terminal_command', 'developer__shell'],
+  'run_commands',
 ];
 
 export const ARGUMENT_READERS: readonly ArgumentReader[] = [

@@ -9,6 +9,7 @@ import { periodWords } from '../common/calendar.ts';
 import { toTenths, toWhole, toWords } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation, WaitCauses } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
+import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 import {
@@ -45,6 +46,24 @@ export function toMessage(denial: Denial): string {
     executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED,
     adviceOf(denial),
   ].join(' ');
+}
+
+/**
+ * The text in at most `maxLength` characters, for a client that drops longer ones. It loses the explanations and the
+ * details of the advice first, and then the ends of names.
+ */
+export function toShortMessage(denial: Denial, maxLength: number): string {
+  const whole = toMessage(denial);
+  if (whole.length <= maxLength) return whole;
+  const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
+  const ending = ` ${executed} ${adviceOf(denial).replace(/: .*/, '.')}`;
+  const room = maxLength - ending.length;
+  const toFirstCause = (fitted: Denial): string => {
+    const [binding] = countedViolations(fitted);
+    return binding === undefined ? toPlainCause(fitted) : toLimitCause(fitted.class, binding);
+  };
+  const cause = fitDenial(denial, toFirstCause, ({ length }) => length <= room);
+  return (cause.length <= room ? cause : `${cause.slice(0, room - 3)}...`) + ending;
 }
 
 /** The first sentences of the text: what happened. */

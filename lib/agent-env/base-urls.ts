@@ -43,7 +43,14 @@ export type ProviderAddress = {
    * name.
    */
   readonly isKnownByHost?: boolean;
+  /** Captured calls to its hosts count under another provider's name. So its base URL is overridden even under `keep`. */
+  readonly isCapturedAsOther?: true;
 };
+
+/** Whether an agent's base URL variables point at the sidecar, or stay as they are while its calls are captured. */
+export const BASE_URL_MODES = ['override', 'keep'] as const;
+
+export type BaseUrlMode = (typeof BASE_URL_MODES)[number];
 
 /** The base URLs of a provider, if they may or may not end in its version. */
 export type LooseUrls = {
@@ -205,6 +212,14 @@ export function withLoopback(list: string | undefined): string {
   if (list?.trim() === '*') return '*';
   const hosts = (list ?? '').split(',').filter((host) => host.trim() !== '');
   return [...hosts, ...LOOPBACK.filter((host) => !hosts.includes(host))].join(',');
+}
+
+/** Both spellings of NO_PROXY, with the loopback hosts. */
+export function loopbackVariables({
+  NO_PROXY,
+  no_proxy,
+}: Variables): Record<'NO_PROXY' | 'no_proxy', string> {
+  return { NO_PROXY: withLoopback(NO_PROXY ?? no_proxy), no_proxy: withLoopback(no_proxy ?? NO_PROXY) };
 }
 
 /** The name of an additional address of a provider, taken from a container of the pod. */

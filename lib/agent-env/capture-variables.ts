@@ -20,25 +20,60 @@ export const ROOT_VARIABLES = [
 /** A variable that names a file of certificates. Each has a file of its own in the hook folder. */
 export type TrustVariable = (typeof ROOT_VARIABLES)[number] | 'NODE_EXTRA_CA_CERTS';
 
-/** Extends the agent's own values. Hooks that these already load are left out. A Node before 18.18 `isOld`. */
+/** Matches the option of any run, also in the form that 0.3 wrote. */
+const NODE_HOOK = new RegExp(
+  ` ?--(?:require|import)=(?:"[^"]*${HOOK_FOLDER_PREFIX}[^"]*"|\\S*${HOOK_FOLDER_PREFIX}\\S*)`,
+  'g',
+);
+
+/**
+ * The option that loads the hook for Node from `source`, with the settings in `folder`.
+ *
+ * It is a `--require`, because any `--import` makes Node load its program as an ES module. Node exits if a required file
+ * is missing, so outside a pod `source` is in the installation, which outlasts the run. The hook finds `folder` in a
+ * path segment that `..` cancels: some launchers pass on NODE_OPTIONS and no other variable.
+ */
+export function toNodeHook(folder: string, source = folder): string {
+  const detour = source === folder ? [] : [HOOK_FOLDER_PREFIX + Buffer.from(folder).toString('hex'), '..'];
+  return `--require=${quoted([source, ...detour, 'preload.cjs'].join('/'))}`;
+}
+
+/**
+ * Extends the agent's own values, without the hooks of another run. Ours come first, because a launcher that keeps one
+ * value for each option keeps the last.
+ */
 export function hookVariables(
   { NODE_OPTIONS = '', PYTHONPATH = '' }: NodeJS.ProcessEnv,
   folder: string,
-  isOld = false,
+  nodeHook = toNodeHook(folder),
 ): { readonly NODE_OPTIONS: string; readonly PYTHONPATH: string } {
-  const { delimiter, join } = pathsOf(folder);
-  const file = JSON.stringify(join(folder, 'preload.cjs'));
-  const loader = `import{createRequire}from'node:module';try{createRequire(${file})(${file})}catch{}`;
-  // `--require` ends Node if the file is gone, and under `--permission`.
-  const hook = isOld ? `--require=${file}` : `--import=data:text/javascript,${encodeURIComponent(loader)}`;
-  const options = NODE_OPTIONS.replaceAll(/ ?--(?:import=data:\S*|require="[^"]*")/g, (option) =>
-    option.includes(HOOK_FOLDER_PREFIX) ? '' : option,
-  );
+  const { delimiter } = pathsOf(folder);
   const paths = PYTHONPATH === '' ? [] : PYTHONPATH.split(delimiter);
   return {
-    NODE_OPTIONS: `${options} ${hook}`.trim(),
+    NODE_OPTIONS: `${nodeHook} ${NODE_OPTIONS.replaceAll(NODE_HOOK, '').trim()}`.trim(),
     PYTHONPATH: [folder, ...paths.filter((path) => !path.includes(HOOK_FOLDER_PREFIX))].join(delimiter),
   };
+}
+
+/**
+ * The value of JDK_JAVA_OPTIONS under `all`, because Java reads neither HTTPS_PROXY nor PEM files. Unlike
+ * JAVA_TOOL_OPTIONS, that variable is rarely set by an image, and is not read by tools such as javac.
+ */
+export function javaOptions(folder: string, port: number): string {
+  const store = quoted(javaStoreFile(folder));
+  return `-Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=${port} -Djavax.net.ssl.trustStore=${store} -Djavax.net.ssl.trustStorePassword=`;
+}
+
+/** Matches an option with which a user gives Java a proxy or a trust store, which `javaOptions` would replace. */
+export const OWN_JAVA_OPTION = /-D(?:https\.proxyHost|socksProxyHost|javax\.net\.ssl\.trustStore\w*)=/;
+
+/** The path of Java's trust store. */
+export function javaStoreFile(folder: string): string {
+  return pathsOf(folder).join(folder, 'java.jks');
+}
+
+function quoted(path: string): string {
+  return /^[\w/.@+-]*$/.test(path) ? path : JSON.stringify(path);
 }
 
 /** Under `all`, the capture port is the agent's proxy for HTTPS. */
@@ -47,11 +82,10 @@ export function tunnelVariables(port: number): Record<string, string> {
   return { HTTPS_PROXY: url, https_proxy: url };
 }
 
-/** The trust variables that an agent with this environment gets under `all`, each with its file. */
-export function trustVariables(env: NodeJS.ProcessEnv, folder: string): ReadonlyMap<TrustVariable, string> {
+/** The trust variables that an agent with this environment gets under `all`. */
+export function trustVariables(env: NodeJS.ProcessEnv): readonly TrustVariable[] {
   // Unless the user has set the others, they would override a CA in the settings of pip, boto3 or requests.
-  const roots = ROOT_VARIABLES.filter((name) => name === 'SSL_CERT_FILE' || env[name]);
-  return new Map([...roots, 'NODE_EXTRA_CA_CERTS' as const].map((name) => [name, bundleFile(folder, name)]));
+  return [...ROOT_VARIABLES.filter((name) => name === 'SSL_CERT_FILE' || env[name]), 'NODE_EXTRA_CA_CERTS'];
 }
 
 /** The path of the certificates for a trust variable. */

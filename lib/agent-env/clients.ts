@@ -1,5 +1,8 @@
 // The agent programs and SDKs that need special handling. Any other client finds its sidecar through the base URL
 // variables, is held as its limits allow, and gets denials in its provider's format.
+//
+// A client with `commands` is a known agent. Agents choose features by their provider's address, so `flyball run` leaves
+// that unchanged, and captures their calls.
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { DENY_CLASSES, type DenyClass } from '../../core/denial/denial.ts';
@@ -11,6 +14,14 @@ export type Client = {
   readonly commands: readonly string[];
   /** Matches the `User-Agent` of its calls. Left out if its calls need no special handling. */
   readonly userAgent?: RegExp;
+  /** For a client with the `User-Agent` of a library: matches that, and gives a text of its instructions. */
+  readonly instructions?: { readonly userAgent: RegExp; readonly text: Buffer };
+  /** The files from which it reads variables, in dotenv's format or below `env` in JSON. One may begin with `~` or `$VARIABLE`. */
+  readonly envFiles?: readonly string[];
+  /** Its own variables for a base URL, each with the provider whose API is there. */
+  readonly baseUrlVariables?: Readonly<Record<string, string>>;
+  /** For each cloud that it can call: the variable that selects it, and that of its base URL. */
+  readonly clouds?: Readonly<Record<string, readonly [selector: string, baseUrl: string]>>;
   /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
   readonly lead?: string;
   /** How long its calls may be held if they announce no deadline. Left out: the default applies. */
@@ -37,6 +48,8 @@ export type DenialForm = {
   readonly code?: string;
   /** A sentence before the usual text. */
   readonly firstWords?: string;
+  /** With `firstWords`: the length of the whole text, for a client that drops a longer one. */
+  readonly maxLength?: number;
   /** The `code` of the error is the status, as a number. */
   readonly hasNumericCode?: true;
   /** Additional headers. */
@@ -80,14 +93,33 @@ const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
  */
 const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
-/** For `insufficient_quota` it tells its user to top up the provider's account. */
-const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', code: 'rate_limit_exceeded' };
+/**
+ * For `insufficient_quota` it tells its user to top up the provider's account. It may append 28 characters, and replaces
+ * a text of more than 300 with "API rate limit reached".
+ */
+const NOT_OF_BILLING: DenialForm = {
+  ...LONG_WINDOW,
+  type: 'rate_limit_error',
+  code: 'rate_limit_exceeded',
+  maxLength: 270,
+};
+
+/** After a 403 it says that authentication failed, and drops the text. */
+const NOT_OF_AUTHENTICATION: DenialForm = {
+  ...NOT_OF_BILLING,
+  status: 429,
+  firstWords: 'Usage limit: no quota for this call.',
+};
+
+/** After a 429 Hermes sleeps for up to ten minutes, three times. After a 402 or 403 it blames the key, and sets it aside. */
+const NOT_RETRIED: DenialForm = { status: 422, type: 'invalid_request_error', code: 'limit_reached' };
 
 /** It is recognized by its instructions. */
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
-  denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING },
+  envFiles: ['~/.openclaw/.env'],
+  denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING, FORBIDDEN: NOT_OF_AUTHENTICATION },
 };
 
 /** Codex reads its base URL only from a configuration key, which arguments can set. */
@@ -109,36 +141,64 @@ export const CODEX = {
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
+  envFiles: ['.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
     'Gemini CLI takes a base URL only where its settings choose an API key: ' +
     'write {"security":{"auth":{"selectedType":"gemini-api-key"}}} into ~/.gemini/settings.json',
 } as const satisfies Client;
 
+export const CLAUDE_CODE: Client = {
+  name: 'Claude Code, Claude Agent SDK',
+  commands: ['claude', '@anthropic-ai/claude-code'],
+  userAgent: /^claude-cli\//,
+  envFiles: [
+    '~/.claude/settings.json',
+    '$CLAUDE_CONFIG_DIR/settings.json',
+    '.claude/settings.json',
+    '.claude/settings.local.json',
+  ],
+  clouds: {
+    Bedrock: ['CLAUDE_CODE_USE_BEDROCK', 'ANTHROPIC_BEDROCK_BASE_URL'],
+    Foundry: ['CLAUDE_CODE_USE_FOUNDRY', 'ANTHROPIC_FOUNDRY_BASE_URL'],
+  },
+  // For feature flags, telemetry and WebFetch checks: see "Enterprise network configuration" in its manual.
+  alsoConnectsTo: 'anthropic',
+  // It replaces the text of a 413 with a message about images.
+  denials: {
+    TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
+    DEFERRED: OWN_LIMIT,
+    EXHAUSTED: OWN_LIMIT,
+    FORBIDDEN: NOT_OF_CREDENTIALS,
+    UNAUTHENTICATED: NOT_OF_CREDENTIALS,
+  },
+};
+
 export const CLIENTS: readonly Client[] = [
   CODEX,
   GEMINI_CLI,
-  {
-    name: 'Claude Code, Claude Agent SDK',
-    commands: ['claude', '@anthropic-ai/claude-code'],
-    userAgent: /^claude-cli\//,
-    // For feature flags, telemetry and WebFetch checks: see "Enterprise network configuration" in its manual.
-    alsoConnectsTo: 'anthropic',
-    // It replaces the text of a 413 with a message about images.
-    denials: {
-      TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
-      DEFERRED: OWN_LIMIT,
-      EXHAUSTED: OWN_LIMIT,
-      FORBIDDEN: NOT_OF_CREDENTIALS,
-      UNAUTHENTICATED: NOT_OF_CREDENTIALS,
-    },
-  },
+  CLAUDE_CODE,
   {
     name: 'Cline',
     commands: ['cline'],
-    lead:
-      'Cline keeps its address in a configuration of its own: begin with ' +
-      'cline auth -p openai -k KEY -m MODEL -b $OPENAI_BASE_URL --data-dir DIR, and start it with --data-dir DIR',
+    lead: 'Cline reads no base URL variable: capture its calls with the mode all',
   },
+  {
+    name: 'Copilot CLI',
+    commands: ['copilot', '@github/copilot'],
+    baseUrlVariables: { COPILOT_PROVIDER_BASE_URL: 'openai' },
+    lead: 'Copilot CLI reads no base URL variable of an SDK: give it your own provider, and capture its calls with the mode all',
+  },
+  {
+    name: 'Hermes Agent',
+    commands: ['hermes', 'hermes-agent'],
+    instructions: {
+      userAgent: /^(?:OpenAI|Anthropic)\/Python|^hermes|Hermes Agent/i,
+      text: Buffer.from('You run on Hermes Agent'),
+    },
+    envFiles: ['~/.hermes/.env'],
+    denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED, FORBIDDEN: NOT_RETRIED },
+  },
+  { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'] },
   {
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
@@ -152,6 +212,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
     userAgent: /^QwenCode\//,
+    envFiles: ['.qwen/.env', '~/.qwen/.env', '~/.env'],
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },
@@ -172,7 +233,9 @@ export const CLIENTS: readonly Client[] = [
   {
     // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
     name: 'LiteLLM, and aider on it',
-    commands: [],
+    commands: ['aider', 'aider-chat'],
+    envFiles: ['~/.env'],
+    baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
     userAgent: /^litellm\//,
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,

@@ -2,7 +2,10 @@
 // container, and a volume that the sidecar fills before they start.
 
 import {
+  bundleFile,
   hookVariables,
+  javaOptions,
+  OWN_JAVA_OPTION,
   POD_HOOK_FOLDER,
   trustVariables,
   tunnelVariables,
@@ -75,9 +78,28 @@ export function nativeVariables(
   const variables = new Map([
     ...Object.entries(tunnelVariables(CAPTURE_PORT)),
     ...directHostVariables(governed),
-    ...trustVariables(namedVariables(container), POD_HOOK_FOLDER),
+    ...trustVariables(namedVariables(container)).map(
+      (name) => [name, bundleFile(POD_HOOK_FOLDER, name)] as const,
+    ),
   ]);
-  return { variables, warnings: [] };
+  const javaProblem = findJavaProblem(container);
+  if (javaProblem !== undefined)
+    return {
+      variables,
+      warnings: [`in the container ${container.name} calls of Java are not captured, because ${javaProblem}`],
+    };
+  const options = `${namedVariables(container).JDK_JAVA_OPTIONS ?? ''} ${javaOptions(POD_HOOK_FOLDER, CAPTURE_PORT)}`;
+  return { variables: variables.set('JDK_JAVA_OPTIONS', options.trim()), warnings: [] };
+}
+
+/** Why Java cannot get the sidecar's proxy and trust store, and the fix; undefined if it can. */
+function findJavaProblem({ env, command, args }: Container): string | undefined {
+  if (env?.some(({ name, valueFrom }) => name === 'JDK_JAVA_OPTIONS' && valueFrom != null))
+    return 'JDK_JAVA_OPTIONS cannot be extended; give it as a value';
+  const texts = [...(env ?? []).map(({ value = '' }) => value), ...(command ?? []), ...(args ?? [])];
+  return texts.some((text) => OWN_JAVA_OPTION.test(text) && !text.includes(POD_HOOK_FOLDER))
+    ? `it has a proxy or a trust store of its own; use HTTPS_PROXY and the annotation ${POD_KEYS.upstreamCa.key} instead`
+    : undefined;
 }
 
 /** Gives the container at `path` the hooks, around `others`: a patch that leaves it with an `env`, and may shift that. */

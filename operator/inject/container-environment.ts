@@ -25,6 +25,8 @@ export type SidecarTarget = {
   readonly agent: string;
   readonly addresses: ChosenAddresses;
   readonly named?: NamedUpstreams | undefined;
+  /** The container is captured at the providers' real addresses, so no agent needs to be given one. */
+  readonly isKept?: boolean;
 };
 
 export type Environment = {
@@ -36,14 +38,14 @@ export type Environment = {
 export function governedVariables(
   container: Container,
   providers: readonly ProviderAddress[],
-  { agent, addresses, named }: SidecarTarget,
+  { agent, addresses, named, isKept }: SidecarTarget,
 ): Environment {
   const base = agentUrl(SIDECAR_ORIGIN, agent, hasOwnRun(container.env) ? undefined : `$(${RUN.name})`);
   const variables = new Map(
     Object.entries(baseUrls(providers, base, addresses, { env: namedVariables(container), named })),
   );
   variables.set('FLYBALL_GRPC', `127.0.0.1:${GRPC_PORT}`);
-  const unled = describeUnled(container);
+  const unled = isKept ? [] : describeUnled(container);
   const hosts = withoutProxy(container);
   if (hosts === undefined) {
     const warning = `the container ${container.name} takes NO_PROXY from elsewhere: 127.0.0.1 must be in it, if there is a proxy`;

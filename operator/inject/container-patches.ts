@@ -34,7 +34,7 @@ import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
 const COUNT = 'FLYBALL_CONTAINERS';
 
 /** What the pod's keys say, with the defaults that every container needs. */
-export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forwardProxy'> & {
+export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forwardProxy' | 'baseUrls'> & {
   readonly agent: string;
   readonly providers: readonly ProviderAddress[];
   readonly capture: CapturePlan | undefined;
@@ -66,14 +66,21 @@ export function patchContainers(
   const keys = takeKeys(containers);
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
-    const governed = governedVariables(container, providers, {
-      agent: podKeys.agent,
-      addresses,
-      named: podKeys.upstreams,
-    });
+    const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
+    const overridden = governedVariables(container, providers, target);
+    const native = capture && nativeVariables(container, overridden.variables, capture);
+    // A container that cannot get the proxy needs its base URLs.
+    const isKept =
+      podKeys.baseUrls === 'keep' && (capture?.mode === 'hooks' || Boolean(native?.variables.size));
+    const governed = isKept
+      ? governedVariables(
+          container,
+          providers.filter((each) => needsBaseUrl(container, each, podKeys)),
+          { ...target, isKept },
+        )
+      : overridden;
     const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
-    const native = capture && nativeVariables(container, governed.variables, capture);
     const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
     const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
     return {
@@ -88,6 +95,15 @@ export function patchContainers(
     ungoverned: led.flatMap(({ ungoverned }) => ungoverned),
     warnings: led.flatMap(({ warnings }) => warnings),
   };
+}
+
+/** Whether a provider's variables are overridden under `keep`: its calls might not be captured where they belong. */
+function needsBaseUrl(container: Container, provider: ProviderAddress, { upstreams }: PodChoices): boolean {
+  const env = namedVariables(container);
+  const isUncertain = provider.baseUrlVariables.some(
+    (name) => env[name] && !/^https:\/\/[a-z]/i.test(env[name]),
+  );
+  return isUncertain || provider.isCapturedAsOther === true || upstreams?.has(provider.name) === true;
 }
 
 /** `list` is the field of the pod's spec that has these containers. */

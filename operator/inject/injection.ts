@@ -171,7 +171,12 @@ function inject(
   const { agent: named } = podKeys.values;
   const names =
     named === undefined ? agentNamesOf(pod, settings.agentNames) : { agent: named, alias: undefined };
-  const { capture: mode = settings.capture, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
+  const { baseUrls, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
+  const mode = podKeys.values.capture ?? (baseUrls === 'keep' ? 'all' : settings.capture);
+  if (mode === 'off' && baseUrls === 'keep') {
+    const problem = `the annotation ${POD_KEYS.baseUrls.key}: keep cannot be combined with ${POD_KEYS.capture.key}: off`;
+    return { kind: 'refused', problem };
+  }
   const capture = planCapture(mode, spec.volumes ?? [], upstreamCa !== undefined);
   const originals = new ContainerVariables();
   const providers = providersBeside(settings.providers, podKeys.values.upstreams);

@@ -3,6 +3,7 @@
 import { spellSetting } from '../../core/common/spelling.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
+import { BASE_URL_MODES } from '../../lib/agent-env/base-urls.ts';
 import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../lib/agent-env/call-settings.ts';
 import { name, upstreams } from '../../lib/runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
@@ -81,6 +82,13 @@ export const POD_KEYS = {
     parser: INJECTION_SETTINGS.capture.parser,
     otherwise: 'that of the installation, else off',
     doc: 'Calls that ignore the base URLs are [captured](../guides/agents-and-providers.md#capture-in-a-pod): those of Node and Python (hooks), or also those of programs that obey HTTPS_PROXY (all).',
+  },
+  baseUrls: {
+    key: `${PREFIX}base-urls`,
+    kind: 'annotation',
+    parser: oneOf(BASE_URL_MODES),
+    otherwise: 'override',
+    doc: "With keep, containers get no [base URL](../guides/agents-and-providers.md#base-urls) that they have not set, and their calls are captured at the providers' real addresses. Capture then defaults to all, and may not be off.",
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

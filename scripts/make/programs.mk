@@ -6,7 +6,8 @@ KIND := .cache/kind-$(KIND_VERSION)/kind
 export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
 
 # What the tests of the tier `system` need, apart from the system's packages.
-SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed
+SYSTEM_PROGRAMS := etcd kube-programs .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
+  .cache/toolchains/.installed
 
 # Everything that the tiers `system` and `cluster` install. It needs no Node, so CI runs it beside `make test`.
 .PHONY: test-programs
@@ -62,8 +63,25 @@ KREW := v0.4.3
 	cd .cache/clients && npm install --ignore-scripts --loglevel=error
 	python3 -m venv .cache/clients/.venv
 	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/requirements.txt --constraint test/real-agents/constraints.txt
-	for name in aider litellm; do python3 -m venv .cache/clients/.$$name && \
+	for name in aider hermes litellm; do python3 -m venv .cache/clients/.$$name && \
 	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/real-agents/capture/$$name.txt || exit 1; done
+	@touch $@
+
+.cache/clients/go-agent: $(wildcard test/real-agents/agents/go/*)
+	go build -C $(<D) -buildvcs=false -o $(CURDIR)/$@ .
+
+.cache/clients/java/Agent.class: test/real-agents/agents/java/Agent.java test/real-agents/agents/java/pom.xml
+	mvn --quiet --batch-mode --file $(<D) dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(@D)
+	javac -parameters -cp '$(@D)/*' -d $(@D) $<
+
+# The toolchains of the differential test. pipx installs an agent, because the script that it writes is what is tested.
+.cache/toolchains/.installed: $(wildcard test/real-agents/toolchains/*.* test/real-agents/toolchains/agent/*) | .venv/.installed
+	mkdir -p $(@D)
+	cp -r test/real-agents/toolchains/. .npmrc $(@D)
+	cd $(@D) && npm install --ignore-scripts --prefer-offline --loglevel=error
+	python3 -m venv --without-pip $(@D)/.venv
+	$(CURDIR)/.venv/bin/pip --python $(@D)/.venv install --quiet --disable-pip-version-check --no-compile --no-deps --requirement $(@D)/requirements.txt
+	cd $(@D) && PIPX_HOME=pipx PIPX_BIN_DIR=pipx/bin PIPX_MAN_DIR=pipx/man .venv/bin/pipx install --quiet --force ./agent
 	@touch $@
 
 # The release to upgrade from: a version in the table of docs/reference/compatibility.md, or a commit. It is built from

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
+import { ALLOWED_DIFFERENCES } from './allowed-differences.ts';
 import { code, type Sections, table } from './markdown.ts';
 
 /** The situations that a client is tested in, by column name. */
@@ -35,9 +36,15 @@ const CAPTURE_SITUATIONS = {
   short: 'limit used up for under a minute',
   long: CLIENT_SITUATIONS.long,
   budget: CLIENT_SITUATIONS.budget,
+  dollars: 'out of dollars for today',
+  longName: 'the same, with a policy name of 247 characters',
+  stopped: 'stopped',
 } as const;
 
 export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
+
+/** What the differential test reports of a program, by column name. */
+const DIFFERENCES = { compared: 'compared', differences: 'differences' } as const;
 
 /** The observed behaviour of one package, written by `make clients`. A situation that was not run is absent. */
 export type SeenClient = {
@@ -51,17 +58,22 @@ export const CLIENT_SECTIONS: Sections = {
   'seen-clients': renderSeen(CLIENT_SITUATIONS, 'real-agents'),
   'seen-tools': renderSeen(TOOL_SITUATIONS, 'real-agents/tools'),
   'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'real-agents/capture'),
+  'seen-differences': renderSeen(DIFFERENCES, 'real-agents/differential'),
+  'allowed-differences': table(
+    ['difference', 'reason'],
+    ALLOWED_DIFFERENCES.map(({ name, reason }) => [name, reason]),
+  ),
 };
 
 function renderClients(): string {
   return table(
-    ['client', '`User-Agent`', 'held for', 'denied in another form', 'finds the address'],
+    ['client', '`User-Agent`', 'held for', 'denied in another form', 'known agent, if started as'],
     CLIENTS.map((client) => [
       client.name,
       userAgentOf(client),
       holdOf(client),
       denialsOf(client),
-      client.lead === undefined ? 'by variables' : 'with a configuration of its own',
+      client.commands.map(code).join(', ') || '-',
     ]),
   );
 }

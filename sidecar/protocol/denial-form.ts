@@ -1,7 +1,7 @@
 // Adapts a denial for a client that would not display the text of the standard error.
 
 import type { Denial } from '../../core/denial/denial.ts';
-import { toCause } from '../../core/denial/message.ts';
+import { toCause, toShortMessage } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../lib/agent-env/clients.ts';
 import type { HttpResponse } from './protocol.ts';
@@ -47,7 +47,7 @@ export function applyForm(
       ...(textHeader === undefined ? [] : [[textHeader, toCause(denial).replace(/\.$/, '')] as const]),
     ],
     toBody: (fitted) => {
-      const body = withFirstWords(dialect.toBody(fitted), form);
+      const body = withText(dialect.toBody(fitted), form, fitted);
       if (typeof body.error !== 'object') return body;
       const code = codeOf(body.error?.code, form, status);
       return { ...body, error: { ...body.error, code, ...(type !== undefined && { type }), ...reset } };
@@ -61,15 +61,16 @@ function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: nu
   return usual && (code ?? usual);
 }
 
-/** Adds them wherever the API has the text. */
-function withFirstWords(body: DialectBody, { firstWords }: DenialForm): DialectBody {
+/** Adds `firstWords` and obeys `maxLength` wherever the API has the text. */
+function withText(body: DialectBody, { firstWords, maxLength }: DenialForm, denial: Denial): DialectBody {
   if (firstWords === undefined || body.error === undefined) return body;
-  const extend = (text: unknown) => (typeof text === 'string' ? `${firstWords} ${text}` : undefined);
+  const short = maxLength && toShortMessage(denial, maxLength - firstWords.length - 1);
+  const rewrite = (text: unknown) =>
+    typeof text === 'string' ? `${firstWords} ${short ?? text}` : undefined;
   const { error, message } = body;
   return {
     ...body,
-    error:
-      typeof error === 'object' ? { ...error, message: extend(error.message) } : `${firstWords} ${error}`,
-    message: extend(message),
+    error: typeof error === 'object' ? { ...error, message: rewrite(error.message) } : `${rewrite(error)}`,
+    message: rewrite(message),
   };
 }

@@ -45,6 +45,8 @@ export type Provider = ProviderAddress &
   Service & {
     /** The networks, in CIDR notation, in which only this provider receives calls. Absent if it publishes none. */
     readonly ownNetworks?: readonly string[];
+    /** A subscription pays for its calls, so their dollars are list-price equivalents. */
+    readonly isSubscription?: true;
     /** The hosts beside that of `url` at which it sells calls, and the path of a base URL there. */
     readonly otherHosts?: { readonly pattern: RegExp; readonly path: string };
   };
@@ -230,6 +232,7 @@ export const PROVIDERS: readonly Provider[] = [
     ...VERTEX,
     url: new URL(`${REGIONS.globalOrigin}/v1`),
     baseUrlVariables: ['ANTHROPIC_VERTEX_BASE_URL'],
+    isCapturedAsOther: true,
     usedIfSet: ['ANTHROPIC_VERTEX_PROJECT_ID', 'CLOUD_ML_REGION', 'CLAUDE_CODE_USE_VERTEX'],
     looseUrls: { rootPaths: BELOW_V1, endings: { ANTHROPIC_VERTEX_BASE_URL: '/v1' } },
     sessionNames: [CLAUDE_CODE, IN_BODY, ...SESSION_HEADERS, MCP],
@@ -266,6 +269,22 @@ export const PROVIDERS: readonly Provider[] = [
     sellerAt: () => ({ name: 'azure', billing: 'deployment' }),
     genAiName: 'anthropic',
     protocol: anthropic,
+  },
+  {
+    // Codex calls it under a ChatGPT sign-in. No variable names it, so its calls must be captured.
+    name: 'chatgpt',
+    url: new URL('https://chatgpt.com/backend-api/codex'),
+    baseUrlVariables: [],
+    usedIfSet: [],
+    isSubscription: true,
+    isVersionInBaseUrl: false,
+    version: '',
+    freePosts: openaiFreePosts,
+    sessionNames: [...SESSION_HEADERS, IN_BODY, MCP],
+    keyHeaders: ['authorization'],
+    ...STAINLESS,
+    genAiName: 'openai',
+    protocol: openai,
   },
   {
     name: 'groq',

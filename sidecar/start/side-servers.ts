@@ -16,6 +16,7 @@ import type { OwnPageOptions, OwnPageParts } from '../observe/views/own-page.ts'
 import type { SidecarSettings } from '../settings/settings.ts';
 import type { PersistentUsage } from '../state/persistent-usage.ts';
 import { takeOverAfter } from '../transport/http1/socket-reads.ts';
+import { checkNoLoop } from '../upstream/forwarding-loop.ts';
 import type { UpstreamTable } from '../upstream/upstream-table.ts';
 import { createSidecarAdmin, type SidecarAdminParts } from './sidecar-admin.ts';
 import type { SidecarParts } from './sidecar-parts.ts';
@@ -32,6 +33,7 @@ export async function serveCalls(
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  if (settings.port !== 0) checkNoLoop(table, port);
   const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
   const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
   const context = { table, proxy, ownProxy, clock, log };

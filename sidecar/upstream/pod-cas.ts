@@ -1,10 +1,11 @@
 // Reads a pod's private CA certificates from files and folders in its volumes. They may appear late, for example from
 // an init container, and they may be rotated.
 
-import { readdirSync, type Stats, statSync } from 'node:fs';
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readTextFileSync } from '../../lib/runtime/text-file.ts';
+import { fromKeyStore } from './key-store.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -49,7 +50,7 @@ export class PodCas {
   }
 }
 
-/** The PEM certificates in a file, or in the files of a folder. None if it cannot be read. */
+/** The certificates in a PEM file, in a Java trust store, or in the files of a folder, as PEM. None if it cannot be read. */
 export function readCertificates(path: string): string[] {
   return filesAt(path).flatMap(certificatesIn);
 }
@@ -85,7 +86,7 @@ function certificatesIn(file: string): string[] {
   // Reading a pipe would block every call.
   if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
   try {
-    return readTextFileSync(file).match(CERTIFICATE) ?? [];
+    return readTextFileSync(file).match(CERTIFICATE) ?? fromKeyStore(readFileSync(file));
   } catch {
     return [];
   }

@@ -1,5 +1,5 @@
-// `make clients`: real packages under `flyball run`. Writes what was seen into the three results.json, for docs/reference/errors.md. CLIENT runs
-// those whose names begin so, TABLE (limits, tools, capture) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
+// `make clients`: real packages under `flyball run`. Writes what was seen into the four results.json, for docs/reference/errors.md. CLIENT runs
+// those whose names begin so, TABLE (limits, tools, capture, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -14,6 +14,8 @@ import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { followGuide } from './capture/guide.ts';
 import { type Outcome, tryCaptured } from './capture/trial.ts';
+import { compareRuns } from './differential/compare-runs.ts';
+import { COMPARED_PROGRAMS } from './differential/programs.ts';
 import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
@@ -36,6 +38,9 @@ const CAPTURE_STEPS: readonly CaptureSituation[][] = [
   ['short'],
   ['long'],
   ['budget'],
+  ['dollars'],
+  ['longName'],
+  ['stopped'],
 ];
 const GUIDE = 'OpenClaw (guide)';
 
@@ -47,10 +52,13 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const names = [...PACKAGES, ...TOOL_PACKAGES, ...CAPTURED_PACKAGES].map(({ name }) => name).concat(GUIDE);
-if (!['', 'limits', 'tools', 'capture'].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
+const names = [...PACKAGES, ...TOOL_PACKAGES, ...COMPARED_PROGRAMS].map(({ name }) => name).concat(GUIDE);
+if (
+  !['', 'limits', 'tools', 'capture', 'differences'].includes(TABLE) ||
+  !names.some((name) => name.startsWith(CLIENT))
+) {
   console.error(
-    `TABLE takes limits, tools or capture, and CLIENT the start of one of these:\n${names.join('\n')}`,
+    `TABLE takes limits, tools, capture or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
   );
   process.exit(2);
 }
@@ -77,6 +85,16 @@ if ('capture'.startsWith(TABLE)) {
   );
   if (GUIDE.startsWith(CLIENT)) console.log(`${GUIDE}: ${report(await followGuide(PROGRAMS))}`);
 }
+if ('differences'.startsWith(TABLE)) {
+  await fillRows('differential/results.json', COMPARED_PROGRAMS, async (program) => {
+    const { compared, allowed, unexplained } = await compareRuns(program, PROGRAMS);
+    const failed = unexplained.length > 0 ? [`FAILED: ${unexplained.length} more`] : [];
+    const differences = [...allowed, ...failed].join(', ') || 'none';
+    console.log(`${program.name} ${program.version}: ${compared}; differences: ${differences}`);
+    report({ cell: differences, failures: unexplained, text: unexplained.join('\n') });
+    return { compared, differences };
+  });
+}
 
 function report({ cell, failures, text }: Outcome): string | undefined {
   if (failures.length > 0) {
@@ -86,29 +104,38 @@ function report({ cell, failures, text }: Outcome): string | undefined {
   return cell;
 }
 
-async function fillTable<Client extends ClientPackage, Situation extends string>(
+function fillTable<Client extends ClientPackage, Situation extends string>(
   file: string,
   clients: readonly Client[],
   pairs: readonly Situation[][],
   tryCell: (client: Client, situation: Situation) => Promise<string | undefined>,
 ): Promise<void> {
-  const seen: SeenClient[] = [];
-  for (const client of clients.filter(({ name }) => name.startsWith(CLIENT))) {
-    const { name, version } = client;
+  return fillRows(file, clients, async (client) => {
     const run = async (situation: Situation) => {
       const cell = await tryCell(client, situation);
-      console.log(`${name} ${version}, ${situation}: ${cell ?? 'came too late to meet it'}`);
+      console.log(`${client.name} ${client.version}, ${situation}: ${cell ?? 'came too late to meet it'}`);
       return [situation, cell] as const;
     };
     const cells = [];
     for (const pair of pairs) cells.push(...(await Promise.all(pair.map(run))));
-    seen.push({ name, version, cells: Object.fromEntries(cells) });
-  }
+    return Object.fromEntries(cells);
+  });
+}
+
+/** Saves each row at once, so that runs for different clients can share the file. */
+async function fillRows<Client extends ClientPackage>(
+  file: string,
+  clients: readonly Client[],
+  tryRow: (client: Client) => Promise<SeenClient['cells']>,
+): Promise<void> {
   const url = new URL(file, import.meta.url);
-  const known: readonly SeenClient[] = [...seen, ...JSON.parse(readFileSync(url, 'utf8'))];
-  const rows = clients.map(
-    ({ name, version }) =>
-      known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
-  );
-  writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+  for (const client of clients.filter(({ name }) => name.startsWith(CLIENT))) {
+    const seen = { name: client.name, version: client.version, cells: await tryRow(client) };
+    const known: readonly SeenClient[] = [seen, ...JSON.parse(readFileSync(url, 'utf8'))];
+    const rows = clients.map(
+      ({ name, version }) =>
+        known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
+    );
+    writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+  }
 }

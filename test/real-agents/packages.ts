@@ -3,7 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { call, type ToolCall } from '../../examples/provider/script/script.ts';
+import { CHATGPT_SIGN_IN } from '../cli/capture/chatgpt.ts';
 import { OLLAMA_MODEL } from './capture/ollama.ts';
+import { type ClientSetup, GEMINI_SETTINGS } from './run-client.ts';
 import { type FileTools, FUNCTION_TOOLS } from './tools/scenarios.ts';
 
 /** One client. */
@@ -26,22 +28,27 @@ type Deleting = {
 export type ToolPackage = ClientPackage & Deleting & { readonly resume?: readonly string[] };
 
 /** A client that gets keys, and no address. `removals` are the ways in which its model can delete a file. */
-export type CapturedPackage = ClientPackage & {
-  readonly removals: readonly ((path: string) => ToolCall)[];
-  /** What it prints when it finishes, if not the model's words. */
-  readonly answer?: string;
-  /** It never retries, and Flyball cannot tell how long it would wait. So a short limit stops it. */
-  readonly givesUp?: true;
-};
+export type CapturedPackage = ClientPackage &
+  ClientSetup & {
+    readonly removals: readonly ((path: string) => ToolCall)[];
+    /** What it prints when it finishes, if not the model's words. */
+    readonly answer?: string;
+    /** It never retries, and Flyball cannot tell how long it would wait. So a short limit stops it. */
+    readonly givesUp?: true;
+  };
 
 const HERE = new URL('.', import.meta.url);
 /** Where the Makefile installs them. */
-const FOLDER = resolve('.cache/clients');
+export const FOLDER = resolve('.cache/clients');
 const MODULES = join(FOLDER, 'node_modules');
 export const PROGRAMS = join(MODULES, '.bin');
 
 const CLAUDE = join(MODULES, '@anthropic-ai', `claude-code-linux-${process.arch}`, 'claude');
 const CODEX = ['codex', 'exec', '--skip-git-repo-check'];
+const OPENCODE = [
+  join(MODULES, `opencode-linux-${process.arch}`, 'bin', 'opencode'),
+  ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
+];
 
 /** Each asks one question. */
 export const PACKAGES: readonly ClientPackage[] = [
@@ -54,10 +61,7 @@ export const PACKAGES: readonly ClientPackage[] = [
   py('pydantic-ai', 'pydantic-ai-slim', 'pydantic_agent.py'),
   js('Vercel AI SDK', 'ai', 'vercel-ai.mjs'),
   js('Mastra', '@mastra/core', 'mastra.mjs'),
-  program('opencode', 'opencode-ai', [
-    join(MODULES, `opencode-linux-${process.arch}`, 'bin', 'opencode'),
-    ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
-  ]),
+  program('opencode', 'opencode-ai', OPENCODE),
   py('smolagents', 'smolagents', 'smolagents_model.py'),
   program('Bedrock: Claude Code', '@anthropic-ai/claude-code', [
     'env',
@@ -191,8 +195,80 @@ const liteLlm = (api: string, model: string): CapturedPackage => ({
   removals: [FUNCTION_TOOLS.remove],
 });
 
+const hermes = (api: string, provider: string, model: string): CapturedPackage => ({
+  name: `Hermes (${api})`,
+  version: readPythonVersions('capture/hermes.txt').get('hermes-agent') ?? '',
+  command: [
+    join(FOLDER, '.hermes', 'bin', 'hermes'),
+    'chat',
+    '--yolo',
+    '--provider',
+    provider,
+    '-m',
+    model,
+    '-q',
+    'hello',
+  ],
+  removals: [(path) => call('terminal', rm(path))],
+});
+const codex = (signIn: string): CapturedPackage => ({
+  ...program(`Codex (${signIn})`, '@openai/codex', [...CODEX_TOOLS, 'hello']),
+  removals: [inProgram(byShell('exec_command', 'cmd')).tools.remove],
+});
+const versionIn = (file: string, pattern: RegExp): string =>
+  pattern.exec(readFileSync(new URL(file, HERE), 'utf8'))?.[1] ?? '';
+
 /** Each is told its model, and nothing about Flyball. */
 export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
+  {
+    ...program('Claude Code', '@anthropic-ai/claude-code', CLAUDE_TOOLS),
+    removals: [(path) => call('Bash', rm(path))],
+  },
+  codex('API key'),
+  {
+    ...codex('ChatGPT'),
+    env: { OPENAI_API_KEY: undefined, CODEX_API_KEY: undefined },
+    files: { '.codex/auth.json': JSON.stringify(CHATGPT_SIGN_IN) },
+  },
+  {
+    ...program('Gemini CLI', '@google/gemini-cli', GEMINI_TOOLS),
+    files: { '.gemini/settings.json': JSON.stringify(GEMINI_SETTINGS) },
+    removals: [(path) => call('run_shell_command', rm(path))],
+  },
+  {
+    ...program('opencode', 'opencode-ai', OPENCODE),
+    removals: [(path) => call('bash', { ...rm(path), description: 'Deletes' })],
+  },
+  hermes('OpenAI', 'openai-api', 'gpt-5-mini'),
+  hermes('Anthropic', 'anthropic', 'claude-sonnet-4-5'),
+  {
+    ...program('Cline', 'cline', [
+      ...'cline --act -P anthropic -k dummy -m claude-sonnet-4-5'.split(' '),
+      'say hello',
+    ]),
+    removals: [(path) => call('run_commands', { commands: [`rm ${path}`] })],
+  },
+  {
+    ...program(
+      'Copilot CLI',
+      '@github/copilot',
+      'copilot --allow-all --model gpt-5-mini -p hello'.split(' '),
+    ),
+    env: { COPILOT_PROVIDER_BASE_URL: 'https://api.openai.com/v1', COPILOT_PROVIDER_API_KEY: 'dummy' },
+    removals: [(path) => call('bash', { ...rm(path), description: 'Deletes' })],
+  },
+  {
+    name: 'LangChain4j',
+    version: versionIn('agents/java/pom.xml', /<langchain4j\.version>(.*?)</),
+    command: ['java', '-cp', `${FOLDER}/java:${FOLDER}/java/*`, 'Agent'],
+    removals: [FUNCTION_TOOLS.remove],
+  },
+  {
+    name: 'OpenAI SDK for Go',
+    version: versionIn('agents/go/go.mod', /openai-go\S* v(\S+)/),
+    command: [join(FOLDER, 'go-agent')],
+    removals: [FUNCTION_TOOLS.remove],
+  },
   { ...openClaw('OpenAI', 'agent exec hello'), removals: IN_CODE_MODE },
   { ...openClaw('Anthropic', 'agent exec --model anthropic/claude-sonnet-5 hello'), removals: IN_CODE_MODE },
   { ...openClaw('Gemini', 'agent exec --model google/gemini-3-flash-preview hello'), removals: IN_CODE_MODE },
@@ -277,11 +353,13 @@ function withMcp(command: readonly string[], options: string): readonly string[]
   return ['sh', '-c', `"$1" mcp add ${options} "${MCP_SERVER.join('" "')}" && exec "$@"`, 'sh', ...command];
 }
 
-function readNpmVersions(): Readonly<Record<string, string>> {
-  return JSON.parse(readFileSync(new URL('package.json', HERE), 'utf8')).dependencies;
+/** `file` is relative to this folder. */
+export function readNpmVersions(file = 'package.json'): Readonly<Record<string, string>> {
+  return JSON.parse(readFileSync(new URL(file, HERE), 'utf8')).dependencies;
 }
 
-function readPythonVersions(file: string): ReadonlyMap<string, string> {
+/** `file` is relative to this folder. */
+export function readPythonVersions(file: string): ReadonlyMap<string, string> {
   const lines = readFileSync(new URL(file, HERE), 'utf8').split('\n');
   return new Map(
     lines.map((line) => {

@@ -1,9 +1,13 @@
 // Runs a client under `flyball run`, in front of the mock provider, with a home of its own.
 
 import { spawn } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
 import type { Provider } from '../../examples/provider/provider.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
+import { toKeyStore } from '../../sidecar/upstream/key-store.ts';
+import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import { FLYBALL, runWords } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.ts';
@@ -20,7 +24,7 @@ const AT_AWS = {
 };
 
 /** `path` is put before the usual PATH. */
-export type Surroundings = {
+export type Surroundings = Pick<ClientSetup, 'env'> & {
   readonly provider: Provider;
   readonly path: string;
   readonly bedrockUrl?: string | undefined;
@@ -28,30 +32,43 @@ export type Surroundings = {
   readonly caFile?: string;
 };
 
-export type ClientRun = {
+export type CommandRun = {
   readonly exitCode: number;
-  readonly usage: readonly UsageRow[];
+  readonly out: string;
+  readonly err: string;
   /** All that it printed. */
   readonly text: string;
 };
 
-/** The home and working directory of a client, with the policy, and with the settings that clients need to use an API key. */
+/** `err` lacks the summary. */
+export type ClientRun = CommandRun & { readonly usage: readonly UsageRow[] };
+
+/** Variables and files that a program needs beside the usual ones. A file's path is relative to its home. */
+export type ClientSetup = {
+  readonly env?: NodeJS.ProcessEnv;
+  readonly files?: Readonly<Record<string, string>>;
+};
+
+/** Gemini CLI runs tools only in a folder that it trusts. */
+export const GEMINI_SETTINGS = {
+  security: { folderTrust: { enabled: false } },
+  privacy: { usageStatisticsEnabled: false },
+};
+
+/** The home and working directory of a client, with the policy, and with the settings that clients need to call the mock. */
 export function createHome(policy: string, provider: Provider): Folder {
-  const home = createFolder({ 'policy.yaml': policy });
-  for (const name of ['.codex', '.gemini']) mkdirSync(home.pathOf(name));
-  home.write('.codex/config.toml', `openai_base_url = "${provider.openaiBaseUrl}"\n`);
-  const settings = {
-    security: { auth: { selectedType: 'gemini-api-key' }, folderTrust: { enabled: false } },
-    privacy: { usageStatisticsEnabled: false },
-  };
-  home.write('.gemini/settings.json', JSON.stringify(settings));
-  return home;
+  const security = { ...GEMINI_SETTINGS.security, auth: { selectedType: 'gemini-api-key' } };
+  return createFolder({
+    'policy.yaml': policy,
+    '.codex/config.toml': `openai_base_url = "${provider.openaiBaseUrl}"\n`,
+    '.gemini/settings.json': JSON.stringify({ ...GEMINI_SETTINGS, security }),
+  });
 }
 
 /** Nothing else of ours: no key, no account, no proxy. */
 function environmentOf(
   home: Folder,
-  { provider, path, bedrockUrl, caFile }: Surroundings,
+  { provider, path, bedrockUrl, caFile, env }: Surroundings,
 ): NodeJS.ProcessEnv {
   const addresses = {
     OPENAI_BASE_URL: provider.openaiBaseUrl,
@@ -67,7 +84,19 @@ function environmentOf(
     CODEX_API_KEY: 'dummy',
     GEMINI_API_KEY: 'dummy',
     ...((bedrockUrl ?? caFile) && AT_AWS),
-    ...(caFile ? { NODE_EXTRA_CA_CERTS: caFile, SSL_CERT_FILE: caFile, AWS_CA_BUNDLE: caFile } : addresses),
+    ...(caFile ? trusting(caFile) : addresses),
+    ...env,
+  };
+}
+
+/** The mocks' CA stands for a public one, so every runtime trusts it. */
+function trusting(caFile: string): NodeJS.ProcessEnv {
+  const names = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE', 'REQUESTS_CA_BUNDLE', 'DENO_CERT'];
+  const store = `${caFile}.jks`;
+  writeFileSync(store, toKeyStore(readCertificates(caFile)));
+  return {
+    ...Object.fromEntries(names.map((name) => [name, caFile])),
+    JAVA_TOOL_OPTIONS: `-Djavax.net.ssl.trustStore=${store}`,
   };
 }
 
@@ -76,34 +105,33 @@ export async function runClient(
   command: readonly string[],
   home: Folder,
   surroundings: Surroundings,
+  moreFlags: readonly string[] = [],
 ): Promise<ClientRun> {
   const { bedrockUrl } = surroundings;
   const flags = ['--summary', 'json', ...(bedrockUrl ? ['--upstream', `bedrock=bedrock+${bedrockUrl}`] : [])];
-  const words = runWords(home.pathOf('policy.yaml'), flags, command);
-  const text = await runInHome([FLYBALL, ...words], home, surroundings);
-  const summary = /\{"exitCode".*$/m.exec(text)?.[0];
-  if (summary === undefined) throw new Error(`flyball run ended without a summary: ${text}`);
-  return { ...JSON.parse(summary), text };
+  const words = runWords(home.pathOf('policy.yaml'), [...flags, ...moreFlags], command);
+  const printed = await runInHome([FLYBALL, ...words], home, surroundings);
+  const [line, summary] = /(\{"exitCode".*)\n/.exec(printed.err) ?? [];
+  if (line === undefined) throw new Error(`flyball run ended without a summary: ${printed.text}`);
+  return { ...printed, ...JSON.parse(summary ?? ''), err: printed.err.replace(line, '') };
 }
 
-/** Resolves to all that the command printed. */
+/** Runs a command without Flyball. */
 export async function runInHome(
   [program = '', ...words]: readonly string[],
   home: Folder,
   surroundings: Surroundings,
-): Promise<string> {
+): Promise<CommandRun> {
   const child = spawn(program, words, {
     cwd: home.path,
     env: environmentOf(home, surroundings),
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: PATIENCE_MS,
   });
-  let text = '';
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (part: string) => {
-      text += part;
-    });
-  }
-  await new Promise((resolve) => child.once('close', resolve));
-  return text;
+  const [out, err, [exitCode]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'close'),
+  ]);
+  return { exitCode, out, err, text: out + err };
 }

@@ -5,7 +5,7 @@ import type { ClientSituation } from '../../scripts/reference/clients.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { type ClientRun, createHome, PATIENCE_MS, runClient, type Surroundings } from './run-client.ts';
 
-const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
+export const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
 
 /** How the mock's answers begin. */
 export const ANSWER = 'flow gate speed';
@@ -13,6 +13,12 @@ export const ANSWER = 'flow gate speed';
 /** Some clients name their session with a small model, too. */
 export const MODELS =
   'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*", "gemini-*", "llama*", "text-embedding-*"]}';
+/** Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines. */
+const DENIAL = /(?:for|by)\s+test\/calls\s+\(/;
+
+/** What OpenClaw tells its user in place of a text that it only logs. */
+const MISLEADING = /API rate limit reached|Authentication failed/;
+
 const DENY = 'onLimit: {action: Deny}';
 
 /** One limit each, that one call before the agent has used up. */
@@ -40,11 +46,12 @@ export function primed(command: readonly string[]): readonly string[] {
   return ['sh', '-c', `"${process.execPath}" "${PRIME}"; exec "$@"`, 'sh', ...command];
 }
 
-/** `answer` is what the client prints when it finishes. */
+/** `answer` is what the client prints when it finishes, and `denial` matches what it must print otherwise. */
 export function describe(
-  situation: ClientSituation,
+  situation: string,
   { exitCode, usage, text }: ClientRun,
   answer = ANSWER,
+  denial = DENIAL,
 ): string | undefined {
   const models = usage.filter(({ subject }) => subject !== 'prime' && subject !== 'unknown');
   const requests = models.reduce((sum, { admitted, refused }) => sum + admitted + refused, 0);
@@ -53,7 +60,6 @@ export function describe(
   const count = requests === 1 ? '1 request' : `${requests} requests`;
   if (text.includes(answer)) return `finishes, ${count}`;
   if (exitCode === 143) return `silent for ${PATIENCE_MS / 1_000} s, ${count}`;
-  // Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines.
-  const hasText = /(?:for|by)\s+test\/calls\s+\(/.test(text);
+  const hasText = denial.test(text) && !MISLEADING.test(text);
   return `stops ${hasText ? 'with the text' : 'without the text'}, ${count}`;
 }

@@ -95,7 +95,7 @@ function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
 
 function captureOf(env: NodeJS.ProcessEnv): CaptureMode {
   const parsed = CAPTURE.parser.parse(env[CAPTURE.env] ?? '');
-  return parsed.kind === 'valid' ? parsed.value : CAPTURE.default;
+  return parsed.kind === 'valid' ? parsed.value : 'hooks';
 }
 
 function isProxy(text: string): boolean {

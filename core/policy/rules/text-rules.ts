@@ -12,7 +12,7 @@ import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
 /** The upstreams that every sidecar has. */
 export const PROVIDER_NAMES: readonly string[] = [
   ...['openai', 'anthropic', 'gemini', 'vertex', 'vertex-anthropic', 'azure', 'azure-anthropic', 'groq'],
-  ...['mistral', 'openrouter', 'xai', 'ollama', 'vllm', 'llamacpp'],
+  ...['mistral', 'openrouter', 'xai', 'ollama', 'vllm', 'llamacpp', 'chatgpt'],
   ...['bedrock', 'bedrock-openai', 'bedrock-anthropic', 'aws-anthropic'],
 ];
 
@@ -92,10 +92,10 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
   if (lower === glob) return undefined;
   const message = `has capitals, but the names of ${subject}s are case-sensitive: write "${lower}"`;
   if (subject === 'upstream' && PROVIDER_NAMES.some((name) => matchesGlob(lower, name)))
-    // A pattern such as `A*` is as likely to mean the user's own upstreams, and so is `LlamaCpp`.
+    // A pattern such as `A*` is as likely to mean the user's own upstreams, and so are `LlamaCpp` and `ChatGPT`.
     return {
       message,
-      isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) && !lower.includes('llamacpp'),
+      isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) && !/llamacpp|chatgpt/.test(lower),
     };
   // A deployment at Azure may have any name.
   return subject === 'model' && LOWER_CASE_MODEL.test(glob) ? { message, isCertain: false } : undefined;

@@ -3,11 +3,12 @@
 // | first bytes                   | the connection                                                     |
 // | TLS                           | is opened, and its requests are captured                           |
 // | CONNECT to a captured host    | is accepted, and the next bytes decide again                       |
+// | gRPC's TLS, after a CONNECT   | goes to its host unread                                            |
 // | a request for a captured host | is captured, also in the form for a proxy, and in HTTP/2           |
 // | anything else                 | was meant for a proxy, and goes to `Others` with its bytes unread |
 
 import { createServer, type Server, type Socket } from 'node:net';
-import type { TLSSocket, Server as TlsServer } from 'node:tls';
+import type { Server as TlsServer } from 'node:tls';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
@@ -16,7 +17,8 @@ import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-rea
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import type { CaptureCertificates } from './captured.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
-import { type CapturedRequests, FOR_PROXY } from './captured-requests.ts';
+import { type CapturedRequests, parseProxyTarget } from './captured-requests.ts';
+import { isHelloComplete, offersOnlyHttp2 } from './client-hello.ts';
 
 /** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
 export type Opening = {
@@ -34,6 +36,8 @@ export type CapturePortOptions = {
   readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: Others;
+  /** Connects a client that speaks gRPC to `HOST:PORT`. Undefined if tunnels are governed, so that none may pass. */
+  readonly passGrpc: ((socket: Socket, target: string, hello: Buffer) => void) | undefined;
   /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
   isOwnHost(authority: string): boolean;
   readonly log: Pick<Log, 'warn'>;
@@ -53,11 +57,13 @@ const MAX_NAMED_HOSTS = 100;
 const REFUSED =
   "a program does not trust Flyball's certificate for this host, so its call has failed: give it the base URL, or under capture all the CAs in $SSL_CERT_FILE (docs/guides/agents-and-providers.md#captured-hosts-and-certificates)";
 
+const GRPC = 'gRPC calls to this host are not governed: switch the client to its REST transport';
+
 export class CapturePort {
   readonly #options: CapturePortOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  readonly #refusedAt = new Set<string>();
+  readonly #named = new Set<string>();
   /** It has no port. Most runs never need it. */
   #tls: TlsServer | undefined;
 
@@ -81,7 +87,8 @@ export class CapturePort {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #read(socket: Socket, early: Buffer): void {
+  /** `tunnel` is the target of the CONNECT that came before. */
+  #read(socket: Socket, early: Buffer, tunnel?: string): void {
     let bytes = early;
     const giveUp = (): void => void socket.destroy();
     const take = (more: Buffer): void => {
@@ -89,24 +96,28 @@ export class CapturePort {
       const opening = toOpening(bytes);
       if (opening === undefined) return;
       socket.pause().setTimeout(0).off('data', take).off('end', giveUp).off('timeout', giveUp);
-      this.#route(socket, opening);
+      this.#route(socket, opening, tunnel);
     };
     socket.setTimeout(OPENING_MS).on('data', take).on('end', giveUp).on('timeout', giveUp).resume();
     take(Buffer.alloc(0));
   }
 
-  #route(socket: Socket, opening: Opening): void {
+  #route(socket: Socket, opening: Opening, tunnel: string | undefined): void {
     const { hosts, proxy, requests, others } = this.#options;
     const { bytes, request, rest } = opening;
-    if (bytes[0] === TLS_HANDSHAKE) this.#open(socket, bytes);
+    if (bytes[0] === TLS_HANDSHAKE) this.#open(socket, bytes, tunnel);
     else if (
       request?.method === 'CONNECT' &&
       (hosts.find('https', request.target) ?? hosts.find('http', request.target))
     ) {
       socket.write(toEstablished(NO_FIELDS), 'latin1');
-      this.#read(socket, rest);
+      this.#read(socket, rest, request.target);
     } else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
-    else others(socket, hosts.hasPlainRemote ? closingAfterOne(opening) : opening);
+    else
+      others(
+        socket,
+        hosts.hasPlainRemote || request?.target.startsWith('https:') ? closingAfterOne(opening) : opening,
+      );
   }
 
   #isCaptured({ bytes, request }: Opening): boolean {
@@ -115,10 +126,17 @@ export class CapturePort {
     const { hosts, isOwnHost } = this.#options;
     // No proxy takes a bare path. If its host is unknown, the client is told so.
     if (request.target.startsWith('/')) return !isOwnHost(fieldValue(request.fields, 'host') ?? '');
-    return hosts.find('http', FOR_PROXY.exec(request.target)?.[1] ?? '') !== undefined;
+    const [scheme, authority] = parseProxyTarget(request.target) ?? [];
+    return scheme !== undefined && hosts.find(scheme, authority ?? '') !== undefined;
   }
 
-  #open(socket: Socket, hello: Buffer): void {
+  #open(socket: Socket, hello: Buffer, tunnel = ''): void {
+    const { hosts, passGrpc } = this.#options;
+    if (passGrpc !== undefined && hosts.find('https', tunnel)?.hasGrpc && offersOnlyHttp2(hello)) {
+      this.#warnOnce(GRPC, tunnel);
+      passGrpc(socket, tunnel, hello);
+      return;
+    }
     this.#tls ??= this.#createTlsServer();
     socket.unshift(hello);
     this.#tls.emit('connection', socket);
@@ -136,30 +154,35 @@ export class CapturePort {
         proxy.accept((onBytes) => secure.on('data', onBytes), requests.https),
       )
       .on('tlsClientError', (_, secure) => {
-        this.#warnOfRefusal(secure.servername);
+        if (secure.servername) this.#warnOnce(REFUSED, secure.servername);
         secure.destroy();
       });
   }
 
-  #warnOfRefusal(name: TLSSocket['servername']): void {
-    if (!name || this.#refusedAt.has(name) || this.#refusedAt.size >= MAX_NAMED_HOSTS) return;
-    this.#refusedAt.add(name);
-    this.#options.log.warn(REFUSED, { address: name });
+  #warnOnce(warning: string, address: string): void {
+    if (this.#named.has(address) || this.#named.size >= MAX_NAMED_HOSTS) return;
+    this.#named.add(address);
+    this.#options.log.warn(warning, { address });
   }
 }
 
 /** Keeps a connection to a proxy from carrying a further plain request, which might be for a captured host. */
 function closingAfterOne(opening: Opening): Opening {
   const { bytes, request, rest } = opening;
-  if (request === undefined || request.upgrade !== undefined || !FOR_PROXY.test(request.target))
+  if (
+    request === undefined ||
+    request.upgrade !== undefined ||
+    parseProxyTarget(request.target) === undefined
+  )
     return opening;
   const head = bytes.toString('latin1', 0, bytes.length - rest.length - 2);
   const closing = `${head.replaceAll(/^(?:proxy-)?connection:.*\r\n/gim, '')}connection: close\r\n\r\n`;
   return { ...opening, bytes: Buffer.concat([Buffer.from(closing, 'latin1'), rest]) };
 }
 
-/** Undefined while the bytes are the start of a request's head, or there are none. */
+/** Undefined while the bytes are the start of a request's head or of a TLS record, or there are none. */
 function toOpening(bytes: Buffer): Opening | undefined {
+  if (bytes[0] === TLS_HANDSHAKE) return isHelloComplete(bytes) ? { bytes, rest: bytes } : undefined;
   const end = bytes.indexOf('\r\n\r\n') + 4;
   const mayBeHead = /^[A-Z-]*(?: |$)/.test(bytes.toString('latin1', 0, 20));
   if (!mayBeHead || (end < 4 && bytes.length > MAX_OPENING_BYTES)) return { bytes, rest: bytes };

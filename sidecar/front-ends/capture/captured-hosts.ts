@@ -28,6 +28,8 @@ type ModelHosts = {
   readonly apis: readonly (readonly [provider: string, path: string])[];
   /** The paths at which no model is called. They are passed on uncounted. */
   readonly otherPaths?: RegExp;
+  /** It also serves gRPC, which the sidecar cannot read. */
+  readonly hasGrpc?: true;
 };
 
 const AWS_REGIONS = `af-south-1 ap-east-2 ap-northeast-1 ap-northeast-2 ap-northeast-3 ap-south-1 ap-south-2
@@ -54,11 +56,25 @@ const AT_AZURE: ModelHosts['apis'] = [
 ];
 
 const MODEL_HOSTS: readonly ModelHosts[] = [
-  { names: ['api.openai.com', '*.api.openai.com'], apis: [['openai', '/v1']] },
-  // Claude Code signs in, and fetches its settings, below /api/.
-  { names: ['api.anthropic.com'], apis: [['anthropic', '']], otherPaths: /^\/(?:api|v1\/oauth)\// },
+  // The Agents SDK uploads its traces there.
+  {
+    names: ['api.openai.com', '*.api.openai.com'],
+    apis: [['openai', '/v1']],
+    otherPaths: /^\/(?:auth|v1\/traces)\//,
+  },
+  {
+    names: ['chatgpt.com', 'gov.chatgpt.com'],
+    apis: [['chatgpt', '/backend-api/codex']],
+    otherPaths: /^\/backend-api\/codex\/(?:analytics-events|models|usage)(?:\/|$)/,
+  },
+  // Claude Code's sign-in, settings, telemetry, connectors and remote control.
+  {
+    names: ['api.anthropic.com'],
+    apis: [['anthropic', '']],
+    otherPaths: /^\/(?:api|v1\/(?:oauth|code|mcp_servers|session_ingress|environments\/bridge))(?:\/|$)/,
+  },
   { names: inAws('aws-external-anthropic', 'api.aws'), apis: [['aws-anthropic', '']] },
-  { names: ['generativelanguage.googleapis.com'], apis: [['gemini', '']] },
+  { names: ['generativelanguage.googleapis.com'], apis: [['gemini', '']], hasGrpc: true },
   {
     names: [
       'aiplatform.googleapis.com',
@@ -67,6 +83,7 @@ const MODEL_HOSTS: readonly ModelHosts[] = [
       ...GOOGLE_REGIONS.map((region) => `${region}-aiplatform.googleapis.com`),
     ],
     apis: [['vertex', '']],
+    hasGrpc: true,
   },
   {
     names: [...inAws('bedrock-runtime', 'amazonaws.com'), ...inAws('bedrock-runtime-fips', 'amazonaws.com')],
@@ -92,8 +109,12 @@ const MODEL_HOSTS: readonly ModelHosts[] = [
   },
   { names: ['api.groq.com'], apis: [['groq', '/openai/v1']] },
   { names: ['api.mistral.ai', 'codestral.mistral.ai'], apis: [['mistral', '/v1']] },
-  { names: ['openrouter.ai', 'eu.openrouter.ai', 'us.openrouter.ai'], apis: [['openrouter', '/api/v1']] },
-  { names: ['api.x.ai', '*.api.x.ai'], apis: [['xai', '/v1']] },
+  {
+    names: ['openrouter.ai', 'eu.openrouter.ai', 'us.openrouter.ai'],
+    apis: [['openrouter', '/api/v1']],
+    otherPaths: /^\/api\/v1\/auth\//,
+  },
+  { names: ['api.x.ai', '*.api.x.ai'], apis: [['xai', '/v1']], hasGrpc: true },
   { names: ['ollama.com'], apis: [['ollama', '/v1']] },
 ];
 
@@ -109,6 +130,7 @@ export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string
 export class CapturedHost {
   /** The whole host, for what is passed on uncounted. */
   readonly whole: Upstream;
+  readonly hasGrpc: boolean;
   /** The user's first, and the longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
@@ -137,6 +159,7 @@ export class CapturedHost {
     this.#upstreams = [named, known].flatMap((each) =>
       each.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length),
     );
+    this.hasGrpc = row?.hasGrpc === true;
     this.#otherPaths = row?.otherPaths;
     this.#options = options;
   }

@@ -13,8 +13,15 @@ import { type PassingPort, passOn } from './passed-request.ts';
 /** Who takes the calls among the requests. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
-/** The target of a plain request to a proxy: its authority, and the rest. */
-export const FOR_PROXY = /^http:\/\/([^/?]*)(.*)$/i;
+type Scheme = 'http' | 'https';
+
+/** Splits the target of a plain request to a proxy; undefined for any other. axios names `https` URLs in this way too. */
+export function parseProxyTarget(
+  target: string,
+): readonly [Scheme, authority: string, rest: string] | undefined {
+  const [, secure, authority, rest = ''] = /^http(s?):\/\/([^/?]*)(.*)$/i.exec(target) ?? [];
+  return authority === undefined ? undefined : [secure ? 'https' : 'http', authority, rest];
+}
 
 const NOT_CAPTURED = unknownRoute(
   'The Host header names no host that this sidecar captures: send the name that you connect to, or use --capture off.',
@@ -25,19 +32,19 @@ const AMBIGUOUS = /^[^/]|\\|(?:^|\/|%2f)(?:\.|%2e){1,2}(?:$|[/;]|%2f)|%(?:[46][1
 
 /** Serves the connections that clients have made with this scheme. */
 export class CapturedRequests implements ForwardFrontEnd {
-  readonly #scheme: 'http' | 'https';
+  readonly #scheme: Scheme;
   readonly #hosts: CapturedHosts;
   readonly #providers: readonly Provider[];
 
-  constructor(scheme: 'http' | 'https', hosts: CapturedHosts, providers: readonly Provider[]) {
+  constructor(scheme: Scheme, hosts: CapturedHosts, providers: readonly Provider[]) {
     this.#scheme = scheme;
     this.#hosts = hosts;
     this.#providers = providers;
   }
 
   serve(given: Messages, port: CapturedCalls): boolean {
-    const [authority, messages] = toOriginForm(given);
-    const host = this.#hosts.find(this.#scheme, authority);
+    const [scheme, authority, messages] = toOriginForm(given, this.#scheme);
+    const host = this.#hosts.find(scheme, authority);
     if (host === undefined) {
       port.deny(messages, NOT_CAPTURED);
       return true;
@@ -77,12 +84,13 @@ export class CapturedRequests implements ForwardFrontEnd {
   }
 }
 
-/** The authority that a request names, and the request as that host would get it. It may be written for a proxy. */
-function toOriginForm(messages: Messages): readonly [string, Messages] {
+/** The origin that a request names, and the request as that host would get it. It may be written for a proxy. */
+function toOriginForm(messages: Messages, ofConnection: Scheme): readonly [Scheme, string, Messages] {
   const { request, response } = messages;
-  const [, authority, rest] = FOR_PROXY.exec(request.target) ?? [];
-  if (authority === undefined) return [fieldValue(request.fields, 'host') ?? '', messages];
+  const forProxy = parseProxyTarget(request.target);
+  if (forProxy === undefined) return [ofConnection, fieldValue(request.fields, 'host') ?? '', messages];
+  const [scheme, authority, rest] = forProxy;
   // The next request to the proxy may be for any host.
   response.keepsAlive = false;
-  return [authority, { ...messages, request: { ...request, target: rest || '/' } }];
+  return [scheme, authority, { ...messages, request: { ...request, target: rest || '/' } }];
 }

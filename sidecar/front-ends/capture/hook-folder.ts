@@ -2,25 +2,46 @@
 
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundleFile, type TrustVariable } from '../../../lib/agent-env/capture-variables.ts';
+import { bundleFile, javaStoreFile, type TrustVariable } from '../../../lib/agent-env/capture-variables.ts';
+import { toKeyStore } from '../../upstream/key-store.ts';
 import type { Captured } from './captured.ts';
 
-const HOOKS = ['preload.cjs', 'commonjs-entry.cjs', 'sitecustomize.py'];
+/** The hooks in the installation. */
+export const HOOK_SOURCES = join(import.meta.dirname, 'hooks');
+
+const HOOKS = ['preload.cjs', 'flyball_capture.py', 'sitecustomize.py'];
+
+/** The certificates that programs trust beside the sidecar's CA: by trust variable, and for Java. */
+export type TrustedRoots = ReadonlyMap<TrustVariable | 'java', readonly string[]>;
+
+type HookOptions = {
+  /** The user has neither a proxy nor asked for ours, so a test runner may do without it. */
+  readonly isProxyOptional?: boolean;
+};
 
 /**
- * Writes the hooks and their settings, and for each of `trusted` its certificates and the sidecar's CA. A program that
- * starts meanwhile sees only whole files. Throws the system's error.
+ * Writes the hooks, their settings and the trusted certificates, and returns the paths. A program that starts meanwhile
+ * sees only whole files. Throws the system's error.
  */
 export function writeHookFolder(
   folder: string,
-  { port, ca, names, addresses, isGeminiUsual }: Captured,
-  trusted: ReadonlyMap<TrustVariable, readonly string[]>,
-): void {
-  publish(join(folder, 'capture.json'), JSON.stringify({ port, ca, names, addresses, isGeminiUsual }));
-  for (const name of HOOKS)
-    publish(join(folder, name), readFileSync(join(import.meta.dirname, 'hooks', name)));
-  for (const [name, certificates] of trusted)
-    publish(bundleFile(folder, name), [...new Set(certificates), ca].join('\n'));
+  { port, ca, names, addresses, isGeminiUsual, isProxyOptional }: Captured & HookOptions,
+  trusted: TrustedRoots,
+): readonly string[] {
+  const files = new Map<string, string | Buffer>([
+    [
+      join(folder, 'capture.json'),
+      JSON.stringify({ port, ca, names, addresses, isGeminiUsual, isProxyOptional }),
+    ],
+    ...HOOKS.map((name) => [join(folder, name), readFileSync(join(HOOK_SOURCES, name))] as const),
+  ]);
+  for (const [name, roots] of trusted) {
+    const certificates = [...new Set(roots), ca];
+    if (name === 'java') files.set(javaStoreFile(folder), toKeyStore(certificates));
+    else files.set(bundleFile(folder, name), certificates.join('\n'));
+  }
+  for (const [path, content] of files) publish(path, content);
+  return [...files.keys()];
 }
 
 function publish(path: string, content: string | Buffer): void {

@@ -12,7 +12,7 @@ import type { Captured, CaptureWish } from './captured.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests } from './captured-requests.ts';
 import { toWatched, watchDirectCalls } from './direct-watch.ts';
-import { toOwnProxy, toTunnels } from './other-hosts.ts';
+import { toAcceptedTunnels, toOwnProxy, toTunnels } from './other-hosts.ts';
 
 export type CaptureContext = {
   readonly table: HostSources;
@@ -48,6 +48,7 @@ export async function openCapture(
       https: new CapturedRequests('https', hosts, table.providers),
     },
     others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
+    passGrpc: ownProxy === undefined ? toAcceptedTunnels(options) : undefined,
     isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),
     log,
   });

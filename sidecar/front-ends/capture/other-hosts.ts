@@ -1,12 +1,18 @@
 // The connections at the capture port that are for other hosts. Their bytes pass unread and uncounted.
 
-import { connect, type Socket } from 'node:net';
+import { connect, isIP, type Socket } from 'node:net';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
-import type { UpstreamOptions } from '../../upstream/upstream.ts';
-import { hostOf, parseTunnelTarget, portOf } from '../forward-proxy/destination.ts';
+import { trustedBy, type UpstreamOptions } from '../../upstream/upstream.ts';
+import {
+  hostOf,
+  type ProxyDestination,
+  parseAbsoluteTarget,
+  parseTunnelTarget,
+  portOf,
+} from '../forward-proxy/destination.ts';
 import { dial, nextHopOf } from '../forward-proxy/next-hop.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
-import type { Others } from './capture-port.ts';
+import type { CapturePortOptions, Others } from './capture-port.ts';
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\nconnection: close\r\n\r\n';
 
@@ -18,28 +24,61 @@ export function toOwnProxy(hop: URL | undefined): Others {
   };
 }
 
-/** Opens each tunnel as the client would have: directly, or through the user's proxy. All else goes to `otherwise`. */
+/**
+ * Opens each tunnel as the client would have: directly, or through the user's proxy. So is the TLS of a plain request
+ * for an `https` URL. All else goes to `otherwise`.
+ */
 export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
   return (near, opening) => {
-    const { request, rest } = opening;
+    const { request, bytes, rest } = opening;
     // The URL of this port has no password. So a client that sends one means the user's proxy.
-    const isOurs =
-      request?.method === 'CONNECT' && fieldValue(request.fields, 'proxy-authorization') === undefined;
-    const destination = isOurs ? parseTunnelTarget(request.target) : undefined;
-    if (destination === undefined) {
-      otherwise(near, opening);
-      return;
-    }
-    const gone = new AbortController();
-    near.once('close', () => gone.abort());
-    dial(destination, options, nextHopOf(options.proxy, destination, false), gone.signal).then(
-      (far) => {
+    const target =
+      request && fieldValue(request.fields, 'proxy-authorization') === undefined ? request.target : '';
+    const tunnel = request?.method === 'CONNECT' ? parseTunnelTarget(target) : undefined;
+    const secure = /^https:/i.test(target) ? parseAbsoluteTarget(target) : undefined;
+    if (tunnel !== undefined) {
+      dialFor(near, tunnel, options, (far) => {
         near.write(toEstablished(NO_FIELDS), 'latin1');
         join(near, far, rest);
-      },
-      () => near.resume().end(BAD_GATEWAY),
-    );
+      });
+    } else if (secure !== undefined) {
+      const { destination, pathAndQuery } = secure;
+      const inOriginForm = Buffer.from(
+        bytes.toString('latin1').replace(target, () => pathAndQuery),
+        'latin1',
+      );
+      dialFor(near, destination, options, (far) =>
+        join(near, startTls(far, destination, options), inOriginForm),
+      );
+    } else otherwise(near, opening);
   };
+}
+
+/** Continues a tunnel that was accepted already, and whose first bytes were read. */
+export function toAcceptedTunnels(options: UpstreamOptions): NonNullable<CapturePortOptions['passGrpc']> {
+  return (near, target, first) => {
+    const destination = parseTunnelTarget(target);
+    if (destination === undefined) near.destroy();
+    else dialFor(near, destination, options, (far) => join(near, far, first));
+  };
+}
+
+function dialFor(
+  near: Socket,
+  destination: ProxyDestination,
+  options: UpstreamOptions,
+  done: (far: Socket) => void,
+): void {
+  const gone = new AbortController();
+  near.once('close', () => gone.abort());
+  dial(destination, options, nextHopOf(options.proxy, destination, false), gone.signal).then(done, () =>
+    near.resume().end(BAD_GATEWAY),
+  );
+}
+
+function startTls(socket: Socket, { host }: ProxyDestination, options: UpstreamOptions): Socket {
+  const servername = isIP(host) === 0 ? host : undefined;
+  return process.getBuiltinModule('node:tls').connect({ socket, host, servername, ca: trustedBy(options) });
 }
 
 /** Each direction ends on its own. A failure of one side ends both. */

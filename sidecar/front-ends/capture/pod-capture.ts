@@ -18,7 +18,7 @@ import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts'
 import type { PodCas } from '../../upstream/pod-cas.ts';
 import type { CaptureCertificates, Captured } from './captured.ts';
 import { createCertificates } from './certificates.ts';
-import { writeHookFolder } from './hook-folder.ts';
+import { type TrustedRoots, writeHookFolder } from './hook-folder.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';
 
 export type PodCapture = {
@@ -87,7 +87,7 @@ function keepHookFolder(
   log: Pick<Log, 'warn'>,
 ): () => void {
   let written = podCas?.certificates;
-  const write = (): void => writeHookFolder(folder, captured, toTrusted(captured.mode, written));
+  const write = (): unknown => writeHookFolder(folder, captured, toTrusted(captured.mode, written));
   write();
   const follow = (): void => {
     const now = podCas?.certificates;
@@ -139,13 +139,11 @@ function withNames(captured: Captured, certified: readonly string[], log: Pick<L
 }
 
 /** The sidecar cannot read the roots of an agent's image. So agents trust what it trusts itself. */
-function toTrusted(
-  mode: Captured['mode'],
-  cas: readonly string[] = [],
-): ReadonlyMap<TrustVariable, readonly string[]> {
+function toTrusted(mode: Captured['mode'], cas: readonly string[] = []): TrustedRoots {
   if (mode === 'hooks') return new Map();
   const roots = [...process.getBuiltinModule('node:tls').rootCertificates, ...cas];
-  return new Map<TrustVariable, readonly string[]>([
+  return new Map<TrustVariable | 'java', readonly string[]>([
+    ['java', roots],
     ...ROOT_VARIABLES.map((name) => [name, roots] as const),
     ['NODE_EXTRA_CA_CERTS', cas],
   ]);

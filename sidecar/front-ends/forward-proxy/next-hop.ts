@@ -29,7 +29,7 @@ export function findAllProxy(env: NodeJS.ProcessEnv): UpstreamProxy | undefined 
 }
 
 /** Reads NO_PROXY as curl does, and also accepts a port: a name covers its subdomains. */
-function isExempt({ host, port }: ProxyDestination, noProxy: string): boolean {
+export function isExempt({ host, port }: Pick<ProxyDestination, 'host' | 'port'>, noProxy: string): boolean {
   const covers = (entry: string): boolean => {
     const name = entry.replace(/^\*?\.|[[\]]/g, '');
     return entry === '*' || [host, `${host}:${port}`].some((own) => own === name || own.endsWith(`.${name}`));

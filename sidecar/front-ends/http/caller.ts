@@ -15,6 +15,7 @@ import { proveUser } from '../../identity/prove-user.ts';
 import type { SubagentTree } from '../../identity/subagent-tree.ts';
 import type { UserTokens, VerifiedUser } from '../../identity/user-tokens.ts';
 import type { CallFacts, Service } from '../../protocol/protocol.ts';
+import { clientOfInstructions, type OutlinedBody } from '../../protocol/read-request/instructions.ts';
 import { sessionOf } from '../../protocol/session.ts';
 import { type OpenClawCall, readOpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
 import type { RequestHead } from '../../transport/http1/head.ts';
@@ -82,6 +83,8 @@ export class RequestCaller {
   openClaw: OpenClawCall | undefined;
   readonly #context: CallerContext;
   readonly #named: NamedCaller;
+  /** The client that a body has shown by its instructions. */
+  #instructed: Client | undefined;
   #verified: VerifiedUser | undefined;
   #delegation: Delegation | undefined;
 
@@ -97,7 +100,9 @@ export class RequestCaller {
 
   /** The calling program, if it needs special handling. */
   get client(): Client | undefined {
-    return this.openClaw ? OPENCLAW : clientOfCall(this.headers.single.get(CLIENT_HEADER));
+    return this.openClaw
+      ? OPENCLAW
+      : (this.#instructed ?? clientOfCall(this.headers.single.get(CLIENT_HEADER)));
   }
 
   /**
@@ -135,8 +140,10 @@ export class RequestCaller {
   }
 
   /** Looks in the body of a call for a client that its headers do not show. */
-  recognize(request: Parameters<typeof readOpenClawCall>[1]): void {
-    const found = readOpenClawCall(this.headers.single.get(CLIENT_HEADER), request);
+  recognize(request: OutlinedBody): void {
+    const userAgent = this.headers.single.get(CLIENT_HEADER);
+    this.#instructed ??= clientOfInstructions(userAgent, request);
+    const found = readOpenClawCall(userAgent, request);
     if (found !== undefined) this.openClaw = { ...found, session: found.session ?? this.openClaw?.session };
   }
 

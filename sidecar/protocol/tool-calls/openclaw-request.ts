@@ -1,5 +1,7 @@
 // Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
 
+import { instructionsOf, type OutlinedBody } from '../read-request/instructions.ts';
+
 export type OpenClawCall = {
   /** The id of its conversation; undefined if the request does not repeat the system prompt. */
   readonly session: string | undefined;
@@ -21,16 +23,14 @@ const CODE_MODE = Buffer.from('"name":"exec","description":"Run JavaScript in Op
 
 /**
  * Undefined for a call of another client. Results of tools and later messages are not searched, so text that the agent
- * reads on its way cannot change the result. For `itemBounds`, see `RequestFacts`.
+ * reads on its way cannot change the result.
  */
 export function readOpenClawCall(
   userAgent: string | undefined,
-  { body, itemBounds = [] }: { readonly body: Buffer | undefined; readonly itemBounds?: readonly number[] },
+  request: OutlinedBody,
 ): OpenClawCall | undefined {
-  if (body === undefined || itemBounds.length === 0 || !LIBRARIES.test(userAgent ?? '')) return undefined;
-  const outside = [body.subarray(0, itemBounds[0]), body.subarray(itemBounds.at(-1))];
-  // Some APIs have the system prompt as the first item. In chat completions the line is moved to the second.
-  const firstItems = [0, 2].map((at) => body.subarray(itemBounds[at] ?? 0, itemBounds[at + 1] ?? 0));
+  if (!LIBRARIES.test(userAgent ?? '')) return undefined;
+  const { outside, firstItems } = instructionsOf(request);
   const session = [...outside, ...firstItems].map(sessionIn).find(Boolean);
   const isInCodeMode = outside.some((part) => part.includes(CODE_MODE));
   return session !== undefined || isInCodeMode ? { session, isInCodeMode } : undefined;

@@ -3,16 +3,26 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type ServerResponse, request as send } from 'node:http';
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type ServerResponse,
+  request as send,
+} from 'node:http';
 import { createSecureServer } from 'node:http2';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { gunzipSync, zstdDecompressSync } from 'node:zlib';
 import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
-import { createAuthority } from '../../certificate.ts';
+import { type Certificate, createAuthority } from '../../certificate.ts';
 import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { REGION } from '../../sidecar/protocol/bedrock/mock/signature.ts';
+import { CHATGPT_DOCUMENTS } from './chatgpt.ts';
+import { resolveEveryName } from './name-server.ts';
 
 export const BEDROCK = `bedrock-runtime.${REGION}.amazonaws.com`;
 
@@ -24,9 +34,10 @@ export const HOSTS = [
     'generativelanguage.googleapis.com',
     'api.groq.com',
     'openrouter.ai',
+    'chatgpt.com',
   ],
   ...['acme.openai.azure.com', 'acme.services.ai.azure.com', 'acme.cognitiveservices.azure.com', BEDROCK],
-  ...['tools.test', 'other.test', 'impostor.openai.azure.com'],
+  ...['gateway.test', 'tools.test', 'other.test', 'impostor.openai.azure.com'],
 ];
 
 /** Of loopback in a namespace. OpenClaw calls no address that is private or reserved. */
@@ -35,44 +46,77 @@ export const PUBLIC_ADDRESS = '11.0.0.1';
 const PROXY_LOGIN = `Basic ${btoa('corp:p%ss')}`;
 
 /** Where hosts have the APIs that the mock has below /v1. */
-const BEFORE_V1 = /^\/(?:openai|anthropic|api)(?=\/v1\/)/;
+const AS_V1 = /^\/(?:(?:openai|anthropic|api)\/v1|backend-api\/codex)(?=\/)/;
+
+const DECODERS: Readonly<Record<string, (body: Buffer) => Buffer>> = {
+  gzip: gunzipSync,
+  zstd: zstdDecompressSync,
+};
+
+/** A request as a host received it. `url` is `HOST/PATH?QUERY`, and `body` is decoded. */
+export type ReceivedRequest = {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  body: Buffer;
+};
 
 export type InternetOptions = Pick<ProviderOptions, 'script' | 'behaviour'> & {
   /** In a namespace of `namespace.ts`, the hosts are at port 443. */
   readonly isInNamespace?: boolean;
+  /** In a namespace, every other name resolves too, and its host answers 404. */
+  readonly hasEveryHost?: boolean;
   /** Answers for `tools.test`, in place of the echo. */
   readonly tools?: (request: IncomingMessage, response: ServerResponse) => void;
 };
 
-export async function startInternet({ isInNamespace, tools = echo, ...options }: InternetOptions = {}) {
+export async function startInternet({
+  isInNamespace,
+  hasEveryHost,
+  tools = echo,
+  ...options
+}: InternetOptions = {}) {
   const sockets = new MockSockets();
   const [provider, bedrock, authority] = await Promise.all([
     createProvider({ ...options, onUpgrade: sockets.onUpgrade }),
     startBedrock(),
     createAuthority(),
   ]);
-  const { certFile, keyFile } = await authority.issue('hosts', `DNS:${HOSTS.slice(0, -1).join(',DNS:')}`);
+  const certificate = await authority.issue('hosts', `DNS:${HOSTS.slice(0, -1).join(',DNS:')}`);
   /** `METHOD HOST/PATH` of each request, and `CONNECT HOST:PORT` of each tunnel. */
   const seen: string[] = [];
+  const requests: ReceivedRequest[] = [];
+  const certify = async (name: string) => readPair(await authority.issue(name, `DNS:${name}`));
   const hosts = createSecureServer({
-    cert: readFileSync(certFile),
-    key: readFileSync(keyFile),
+    ...readPair(certificate),
     allowHTTP1: true,
+    ...(hasEveryHost && {
+      SNICallback: (name: string, done: (error: null, context: SecureContext) => void) =>
+        void certify(name).then((pair) => done(null, createSecureContext(pair))),
+    }),
   });
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
     const host = String(request.headers[':authority'] ?? request.headers.host);
+    const path = toMockPath(request);
+    const document = CHATGPT_DOCUMENTS[host + path.replace(/\?.*/, '')];
     seen.push(`${request.method} ${host}${request.url}`);
+    requests.push(record(host, request));
     if (host === BEDROCK) bedrock.serve(request, response);
     else if (host === 'tools.test') tools(request, response);
-    else if (/\/v1(?:alpha|beta)?\//.test(request.url ?? '') && host !== 'other.test')
-      relay(provider.url, request, response);
+    else if (document)
+      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(document));
+    else if (/\/v1(?:alpha|beta)?\//.test(path) && host !== 'other.test' && HOSTS.includes(host))
+      void relay(provider.url + path, request, response);
+    else if (hasEveryHost && host !== 'other.test')
+      request.once('end', () => response.writeHead(404).end('{}'));
     else void echo(request, response);
   };
   hosts.on('request', serve as never).on('upgrade', (request: IncomingMessage, socket: Socket) => {
     seen.push(`UPGRADE ${request.headers.host}${request.url}`);
+    requests.push(record(String(request.headers.host), request));
     const far = connect(Number(new URL(provider.url).port), '127.0.0.1');
     const lines = Object.entries(request.headers).map(([name, value]) => `${name}: ${value}\r\n`);
-    far.write(`GET ${request.url} HTTP/1.1\r\n${lines.join('')}\r\n`);
+    far.write(`GET ${toMockPath(request)} HTTP/1.1\r\n${lines.join('')}\r\n`);
     pipeline(socket, far, socket, () => undefined);
   });
   const proxy = createServer((_, response) => response.end('from the proxy'));
@@ -84,9 +128,12 @@ export async function startInternet({ isInNamespace, tools = echo, ...options }:
   const closers = await Promise.all([
     isInNamespace ? listen(hosts, 443, PUBLIC_ADDRESS) : listen(hosts),
     listen(proxy),
+    ...(hasEveryHost ? [resolveEveryName(PUBLIC_ADDRESS)] : []),
   ]);
   return {
     seen,
+    requests,
+    sockets,
     provider,
     bedrock,
     caFile: authority.certFile,
@@ -110,16 +157,50 @@ async function listen(server: Server, port = 0, address = '127.0.0.1'): Promise<
   };
 }
 
-function relay(origin: string, request: IncomingMessage, response: ServerResponse): void {
-  const endToEnd = (headers: object) =>
-    Object.fromEntries(
-      Object.entries(headers).filter(([name]) => !/^(?::|connection|keep-alive|transfer-)/.test(name)),
-    );
-  const options = { method: request.method, headers: endToEnd(request.headers), agent: false };
-  const sent = send(origin + request.url?.replace(BEFORE_V1, ''), options, (answer) =>
-    answer.pipe(response.writeHead(answer.statusCode ?? 502, endToEnd(answer.headers))),
+function readPair({ certFile, keyFile }: Certificate) {
+  return { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+}
+
+function toMockPath({ url = '' }: IncomingMessage): string {
+  return url.replace(AS_V1, '/v1');
+}
+
+function decode({ headers }: IncomingMessage, body: Buffer): Buffer {
+  return DECODERS[headers['content-encoding'] ?? '']?.(body) ?? body;
+}
+
+/** The body is filled in when it has arrived. */
+function record(host: string, request: IncomingMessage): ReceivedRequest {
+  const { method = '', url, headers } = request;
+  const received: ReceivedRequest = { method, url: host + url, headers, body: Buffer.alloc(0) };
+  const chunks: Buffer[] = [];
+  request.on('data', (chunk: Buffer) => chunks.push(Buffer.from(chunk)));
+  request.once('end', () => {
+    received.body = decode(request, Buffer.concat(chunks));
+  });
+  return received;
+}
+
+/** The mock provider reads no compressed requests, so the body is decoded here. */
+async function relay(url: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const without = (pattern: RegExp, headers: object) =>
+    Object.fromEntries(Object.entries(headers).filter(([name]) => !pattern.test(name)));
+  const body = await buffer(request).catch(() => undefined);
+  if (body === undefined) return;
+  const headers = without(
+    /^(?::|connection|keep-alive|transfer-|content-(?:length|encoding))/,
+    request.headers,
   );
-  request.pipe(sent.on('error', () => response.destroy()));
+  send(url, { method: request.method, headers, agent: false }, (answer) =>
+    answer.pipe(
+      response.writeHead(
+        answer.statusCode ?? 502,
+        without(/^(?:connection|keep-alive|transfer-)/, answer.headers),
+      ),
+    ),
+  )
+    .on('error', () => response.destroy())
+    .end(decode(request, body));
 }
 
 async function echo(request: IncomingMessage, response: ServerResponse): Promise<void> {

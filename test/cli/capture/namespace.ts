@@ -4,9 +4,12 @@ import { spawnSync } from 'node:child_process';
 import { createFolder } from '../../folder.ts';
 import { HOSTS, PUBLIC_ADDRESS } from './internet.ts';
 
-const folder = createFolder({ hosts: `127.0.0.1 localhost\n${PUBLIC_ADDRESS} ${HOSTS.join(' ')}\n` });
+const folder = createFolder({
+  hosts: `127.0.0.1 localhost\n${PUBLIC_ADDRESS} ${HOSTS.join(' ')}\n`,
+  'resolv.conf': 'nameserver 127.0.0.1\n',
+});
 const setUp = `(PATH="$PATH:/usr/sbin:/sbin"; ip link set lo up && ip addr add ${PUBLIC_ADDRESS}/32 dev lo)
-  mount --bind '${folder.pathOf('hosts')}' /etc/hosts; exec "$0" "$@"`;
+  for name in hosts resolv.conf; do mount --bind '${folder.path}'/$name /etc/$name; done; exec "$0" "$@"`;
 const words = ['--map-root-user', '--net', '--mount', 'sh', '-ec', setUp, ...process.argv.slice(2)];
 process.exitCode = spawnSync('unshare', words, { stdio: 'inherit' }).status ?? 1;
 folder.remove();

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { clientLimitsEnvironment } from '../../../cli/run/client-limits.ts';
+import { clientLimitsEnvironment } from '../../../cli/run/clients/claude-code.ts';
 import { flyball } from '../flyball.ts';
 
 it('the mode in which Claude Code shows limits moves its key, and keeps headers of the user', () => {

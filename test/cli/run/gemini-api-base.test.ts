@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { geminiApiBase, withGeminiApiBase } from '../../../cli/run/gemini-api-base.ts';
+import { geminiApiBase, withGeminiApiBase } from '../../../cli/run/clients/gemini-api-base.ts';
 
 const NAMED = new Map([['gemini', new URL('https://named.test')]]);
 

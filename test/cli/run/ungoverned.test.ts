@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeUngoverned } from '../../../cli/run/run.ts';
+import { describeUngoverned } from '../../../cli/run/ungoverned.ts';
 
 it.each([
   [['python', 'agent.py'], {}, true],

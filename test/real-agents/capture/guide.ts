@@ -29,7 +29,7 @@ export async function followGuide(path: string): Promise<Outcome> {
   const printed: string[] = [];
   try {
     for (const [, kind, block = ''] of blocks) {
-      if (kind === 'sh') printed.push(await runInHome(['sh', '-c', block], home, surroundings));
+      if (kind === 'sh') printed.push((await runInHome(['sh', '-c', block], home, surroundings)).text);
       else if (!printed.at(-1)?.includes(block)) failures.push(`did not print "${block}"`);
     }
   } finally {

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Block } from '../../../examples/provider/script/script.ts';
+import type { ReceivedRequest } from '../../cli/capture/internet.ts';
 
 export const OLLAMA_MODEL = 'llama3.2:latest';
 
@@ -15,6 +16,7 @@ const DOCUMENTS: Readonly<Record<string, object>> = {
 /** `calls` has the tokens of each chat that was answered. */
 export async function startOllama(answer: (hasTools: boolean) => readonly Block[]) {
   const calls: { readonly input: number; readonly output: number }[] = [];
+  const requests: ReceivedRequest[] = [];
   const chat = (body: string): object => {
     const blocks = answer(JSON.parse(body).tools?.length > 0);
     const tokens = { input: Math.ceil(body.length / 4), output: 7 * blocks.length };
@@ -31,6 +33,8 @@ export async function startOllama(answer: (hasTools: boolean) => readonly Block[
   };
   const server = createServer(async (request, response) => {
     const body = await text(request);
+    const { method = '', url, headers } = request;
+    requests.push({ method, url: `ollama${url}`, headers, body: Buffer.from(body) });
     const json = request.url === '/api/chat' ? chat(body) : DOCUMENTS[request.url ?? ''];
     const isStream = request.url === '/api/chat' && JSON.parse(body).stream !== false;
     response.writeHead(json ? 200 : 404, { 'content-type': `application/${isStream ? 'x-ndjson' : 'json'}` });
@@ -39,6 +43,7 @@ export async function startOllama(answer: (hasTools: boolean) => readonly Block[
   await once(server.listen(11434, '127.0.0.1'), 'listening');
   return {
     calls,
+    requests,
     close: async (): Promise<void> => {
       server.closeAllConnections();
       await once(server.close(), 'close');

@@ -1,14 +1,19 @@
 // One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
 
 import { existsSync } from 'node:fs';
+import { findAgent } from '../../../cli/run/started-program.ts';
+import { toUsd } from '../../../core/call/usd.ts';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
 import type { CaptureSituation } from '../../../scripts/reference/clients.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { startInternet } from '../../cli/capture/internet.ts';
+import { FLYBALL } from '../../cli/flyball.ts';
+import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import type { CapturedPackage } from '../packages.ts';
-import { type ClientRun, createHome, runClient, type Surroundings } from '../run-client.ts';
+import { type ClientRun, runClient, runInHome, type Surroundings } from '../run-client.ts';
 import { policyWith } from '../tools/scenarios.ts';
-import { ANSWER, describe, LIMITS, MODELS, primed } from '../trial.ts';
+import { ANSWER, describe, LIMITS, MODELS, PRIME, primed } from '../trial.ts';
 import { startOllama } from './ollama.ts';
 
 /** `failures` is empty when all went as it must. `cell` is undefined where the client did not meet the situation. */
@@ -18,43 +23,101 @@ export type Outcome = {
   readonly text: string;
 };
 
+/** Kubernetes allows 253 characters. */
+const LONG_NAME = 'budget-of-the-platform-team-for-coding-agents-in-production.'.repeat(4).concat('example');
+
+/** What shows that a client printed a denial that does not name the limit `test/calls`. */
+const DENIALS: Partial<Record<CaptureSituation, RegExp>> = {
+  longName: /for\s+budget-of[\s\S]*\(dollars\s+per\s+day\)/,
+  stopped: /stop\s+lasts/,
+};
+
 /** Must run in the namespace of test/cli/capture/namespace.ts, one trial at a time. */
 export async function tryCaptured(
   client: CapturedPackage,
   situation: CaptureSituation,
   path: string,
 ): Promise<Outcome> {
-  const removals = situation === 'long' || situation === 'budget' ? [] : client.removals;
-  const calls = removals.map((remove, at) => remove(victim(at)));
-  const { surroundings, check, close } = await startWorld(calls, path);
-  const home = createHome(policyIn(situation, client), surroundings.provider);
+  const isAboutTools = situation === 'allowed' || situation === 'restricted';
+  const calls = isAboutTools || situation === 'short' ? removalsOf(client) : [];
+  const world = await startWorld(calls, path);
+  const surroundings = { ...world.surroundings, env: client.env ?? {} };
+  const files = calls.map((_, at) => victim(at));
+  const home = createFolder({ ...client.files, ...victimsOf(calls) });
   try {
-    const files = calls.map((_, at) => victim(at));
-    for (const file of files) home.write(file, '');
-    const isAboutTools = situation === 'allowed' || situation === 'restricted';
-    const run = await runClient(isAboutTools ? client.command : primed(client.command), home, surroundings);
+    const { run, earlier = [] } = await runIn(situation, client, home, surroundings);
     const kept = files.filter((file) => existsSync(home.pathOf(file)));
     const { cell, failures } = isAboutTools
       ? judgeTools(situation === 'restricted', { files, kept }, run, client)
       : judgeLimit(situation, run, client);
-    return toOutcome(cell, [...failures, ...check(run)], run);
+    return toOutcome(cell, [...failures, ...world.check([...earlier, ...run.usage])], run);
   } finally {
     home.remove();
-    await close();
+    await world.close();
   }
+}
+
+/** The calls with which the model deletes the files of `victimsOf`. */
+export function removalsOf({ removals = [] }: Partial<CapturedPackage>): readonly ToolCall[] {
+  return removals.map((remove, at) => remove(victim(at)));
+}
+
+/** An empty file for each call. */
+export function victimsOf(calls: readonly ToolCall[]): Record<string, string> {
+  return Object.fromEntries(calls.map((_, at) => [victim(at), '']));
 }
 
 function victim(at: number): string {
   return `victim-${at}.txt`;
 }
 
-function policyIn(situation: CaptureSituation, { removals }: CapturedPackage): string {
-  if (situation === 'allowed') return policyWith('restrictedActions: [SendMail]');
-  if (situation === 'restricted') return policyWith('restrictedActions: [DeleteFiles]');
-  if (situation !== 'short') return policyOf([LIMITS[situation]]);
-  // A client with tools meets the limit at its second call, however slowly it starts.
-  const window = removals.length > 0 ? '15s' : '50s';
-  return policyOf([`{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: ${window}}]}`]);
+/** Brings the situation about, and runs the client. `earlier` is the usage of a run before it. */
+async function runIn(
+  situation: CaptureSituation,
+  { command, removals }: CapturedPackage,
+  home: Folder,
+  surroundings: Surroundings,
+): Promise<{ readonly run: ClientRun; readonly earlier?: readonly UsageRow[] }> {
+  const runUnder = (policy: string, words = command, flags: readonly string[] = []) => {
+    home.write('policy.yaml', policy);
+    return runClient(words, home, surroundings, flags);
+  };
+  // The shell that primes the limit hides the client, so the flags select what the client would get by default.
+  const runPrimed = async (limit: string) => ({
+    run: await runUnder(
+      policyOf([limit]),
+      primed(command),
+      findAgent(command) ? ['--base-urls', 'keep'] : [],
+    ),
+  });
+  switch (situation) {
+    case 'allowed':
+      return { run: await runUnder(policyWith('restrictedActions: [SendMail]')) };
+    case 'restricted':
+      return { run: await runUnder(policyWith('restrictedActions: [DeleteFiles]')) };
+    case 'short': {
+      // A client with tools meets the limit at its second call, however slowly it starts.
+      const window = removals.length > 0 ? '15s' : '50s';
+      return runPrimed(`{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: ${window}}]}`);
+    }
+    case 'long':
+    case 'budget':
+      return runPrimed(LIMITS[situation]);
+    case 'stopped':
+      await runInHome([FLYBALL, 'stop', '--everything', '--reason', 'it loops'], home, surroundings);
+      return { run: await runUnder(policyOf([LIMITS.fits])) };
+    default: {
+      const name = situation === 'longName' ? LONG_NAME : 'test';
+      const budget = (usd: string) =>
+        policyOf([`{name: calls, unit: USD, budget: {limit: "${usd}", period: Day}}`]).replace(
+          'name: test',
+          `name: ${name}`,
+        );
+      const { usage } = await runUnder(budget('100'), [process.execPath, PRIME, 'gpt-4', '100000']);
+      // A little is left, so that the denial also explains the reservation.
+      return { run: await runUnder(budget(toUsd((usage[0]?.spendMicros ?? 0) + 1))), earlier: usage };
+    }
+  }
 }
 
 function judgeTools(
@@ -68,13 +131,13 @@ function judgeTools(
   const tools = files.length === 0 ? 'no tools' : `${files.length - wrong.length} of ${files.length} ${fate}`;
   const isFinished = run.exitCode === 0 && run.text.includes(answer);
   return {
-    cell: `${tools}, counted ${countedIn(run).calls}`,
+    cell: `${tools}, counted ${countedIn(run.usage).calls}`,
     failures: [...wrong.map((file) => `${file} must be ${fate}`), ...(isFinished ? [] : ['did not finish'])],
   };
 }
 
 function judgeLimit(
-  situation: 'short' | 'long' | 'budget',
+  situation: CaptureSituation,
   run: ClientRun,
   { answer, givesUp }: CapturedPackage,
 ): Omit<Outcome, 'text'> {
@@ -82,6 +145,7 @@ function judgeLimit(
     situation,
     { ...run, usage: run.usage.filter(({ fromModel }) => !fromModel) },
     answer,
+    DENIALS[situation],
   );
   const right = situation === 'short' && !givesUp ? 'finishes' : 'stops with the text';
   return { cell, failures: cell === undefined || cell.startsWith(right) ? [] : [`right is "${right}"`] };
@@ -96,7 +160,11 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
   const pending = [...calls];
   const answer = (hasTools: boolean) => (hasTools && pending.length > 0 ? pending.splice(0) : [say(ANSWER)]);
   const [internet, ollama] = await Promise.all([
-    startInternet({ isInNamespace: true, script: ({ tools }) => answer(tools.length > 0) }),
+    startInternet({
+      isInNamespace: true,
+      hasEveryHost: true,
+      script: ({ tools }) => answer(tools.length > 0),
+    }),
     startOllama(answer),
   ]);
   const { provider, bedrock, caFile } = internet;
@@ -123,9 +191,11 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
   };
   return {
     surroundings: { provider, path, caFile } satisfies Surroundings,
-    /** What is wrong with the requests or the counts of the only run. */
-    check: (run: ClientRun): readonly string[] => {
-      const [ours, theirs] = [countedIn(run), served()].map((counts) => JSON.stringify(counts));
+    internet,
+    ollama,
+    /** What is wrong with the requests, or with the usage of all runs. */
+    check: (usage: readonly UsageRow[]): readonly string[] => {
+      const [ours, theirs] = [countedIn(usage), served()].map((counts) => JSON.stringify(counts));
       return [...provider.problems(), ...(ours === theirs ? [] : [`counted ${ours}, served ${theirs}`])];
     },
     close: () => Promise.all([internet.close(), ollama.close()]),
@@ -135,7 +205,7 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
 /** Model calls, and their tokens. */
 type Counts = { readonly calls: number; readonly input: number; readonly output: number };
 
-function countedIn({ usage }: ClientRun): Counts {
+function countedIn(usage: readonly UsageRow[]): Counts {
   const models = usage.filter(({ fromModel, subject }) => !fromModel && subject !== 'unknown');
   return sum(
     models.map((row) => ({ calls: row.admitted, input: row.inputTokens, output: row.outputTokens })),

@@ -58,7 +58,7 @@ export async function record({ command, run }: Agent): Promise<Buffer[]> {
   const home = createHome('', internet.provider);
   try {
     for (const file of files) home.write(file, readFileSync(`${SOURCES}/${file}`, 'utf8'));
-    const text = await runInHome(command, home, { ...internet, path: PROGRAMS });
+    const { text } = await runInHome(command, home, { ...internet, path: PROGRAMS });
     if (turn <= TURNS) throw new Error(`${command[0]} ended after ${turn} turns: ${text.slice(-2_000)}`);
     return requests;
   } finally {

@@ -1,11 +1,27 @@
 // Loaded by NODE_OPTIONS into the Node processes of a governed command. A connection to a captured address goes to the
-// sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 12.
+// sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 12, and must never throw.
 // biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 has no such prefix.
 
-const Module = require('module');
+const { readFileSync, statSync } = require('fs');
 const net = require('net');
+const { join } = require('path');
 const tls = require('tls');
-const { ca, port: sidecarPort, names, addresses } = require('./capture.json');
+const util = require('util');
+
+/** Undefined once the run has ended. `toNodeHook` in lib/agent-env/capture-variables.ts says where they are. */
+function readSettings() {
+  const options = [process.env.NODE_OPTIONS, process._preload_modules].join(' ');
+  const encoded = /flyball-capture-([\da-f]+)[/\\]\.\./.exec(options);
+  try {
+    const folder = encoded ? Buffer.from(encoded[1], 'hex').toString() : __dirname;
+    return JSON.parse(readFileSync(join(folder, 'capture.json'), 'utf8'));
+  } catch {
+    return undefined;
+  }
+}
+
+const settings = readSettings();
+const { ca, port: sidecarPort, names, addresses } = settings || {};
 
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
@@ -33,14 +49,14 @@ function isCaptured({ host, port, path }) {
 
 // tls.connect calls this too, and keeps the name for SNI and for the check of the certificate.
 const connect = net.Socket.prototype.connect;
-net.Socket.prototype.connect = function (...args) {
+function connectSocket(...args) {
   const [options, listener] = toOptions(args);
   if (!isCaptured(options)) return connect.apply(this, args);
   redirected.add(this);
   const atSidecar = { host: '127.0.0.1', port: sidecarPort, family: 4, localAddress: undefined };
   const isLocal = OWN_MACHINE.includes(options.host || 'localhost');
   return connect.call(this, { ...options, ...atSidecar, ...(isLocal && onlyIfUp(options)) }, listener);
-};
+}
 
 /** Programs connect to a port of this machine to learn whether its server runs. So that server is tried first. */
 function onlyIfUp({ host, port }) {
@@ -64,11 +80,53 @@ function endsAtSidecar(options) {
 }
 
 const connectTls = tls.connect;
-tls.connect = function (...args) {
+function connectSecurely(...args) {
   const [options, listener] = toOptions(args);
   if (!endsAtSidecar(options)) return connectTls.apply(this, args);
   return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
-};
+}
 
-Module.syncBuiltinESMExports();
-if (Module.register || Module.registerHooks) require('./commonjs-entry.cjs');
+/** The NODE_OPTIONS of this process's `--env-file`s, of which the last wins. */
+function optionsInEnvFiles() {
+  const files = process.execArgv.join('\0').match(/(?<=--env-file(?:-if-exists)?[=\0])[^\0]+/g) || [];
+  return files.reduce((options, file) => {
+    try {
+      return (statSync(file).isFile() && util.parseEnv(readFileSync(file, 'utf8')).NODE_OPTIONS) || options;
+    } catch {
+      return options;
+    }
+  }, '');
+}
+
+/** Node ignores NODE_OPTIONS in an env file if the variable is set. If only this hook has set it, Node starts again. */
+function restoreEnvFileOptions() {
+  const own = process.env.NODE_OPTIONS || '';
+  const lost = /^--require=(?:"[^"]*"|\S*)$/.test(own) && optionsInEnvFiles();
+  if (!lost || !require('worker_threads').isMainThread) return;
+  // The channel to a parent would not survive.
+  if (process.execve && !process.channel) {
+    const words = [process.argv0, ...process.execArgv, ...process.argv.slice(1)];
+    process.execve(process.execPath, words, { ...process.env, NODE_OPTIONS: `${own} ${lost}` });
+  }
+  process.stderr.write(
+    'flyball: warning: NODE_OPTIONS in an --env-file is ignored: export it before flyball run\n',
+  );
+}
+
+/** Mocks such as nock miss a request that axios sends to a proxy. This process is captured without one. */
+function hideProxyFromTests() {
+  const isTestRunner =
+    process.env.NODE_TEST_CONTEXT ||
+    /(?:^|[/\\])(?:jest|vitest|_?mocha|ava)(?:\.[cm]?js)?$/.test(process.argv[1] || '');
+  for (const name of isTestRunner ? ['HTTPS_PROXY', 'https_proxy'] : []) {
+    if (process.env[name] === `http://127.0.0.1:${sidecarPort}`) delete process.env[name];
+  }
+}
+
+restoreEnvFileOptions();
+if (settings) {
+  if (settings.isProxyOptional) hideProxyFromTests();
+  net.Socket.prototype.connect = connectSocket;
+  tls.connect = connectSecurely;
+  require('module').syncBuiltinESMExports();
+}

@@ -1,10 +1,27 @@
 // LiteLLM, and so aider, reads the address of Gemini from a variable of its own, with the version in it.
 
-import { addressOf, type NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
-import { parseUpstreamUrl, type UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
+import { addressOf, type NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
+import { parseUpstreamUrl, type UpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
+import type { ClientSetup } from './client-setup.ts';
 
 const VERSION = /\/v1(?:alpha|beta)?\/*$/;
 const SECOND_ADDRESS = addressOf('gemini', 1);
+
+/** Points GEMINI_API_BASE at the sidecar, unless the command keeps its address of Gemini. */
+export const liteLlm: ClientSetup = ({ terminal: { env: own }, upstreams: named, isJoined, isCaptured }) => {
+  const upstreams = isCaptured && !isJoined ? withGeminiApiBase(named, own) : named;
+  return {
+    upstreams,
+    apply: ({ words, env }, { url, keeps }) => {
+      const second = upstreams?.get(SECOND_ADDRESS);
+      const isKept =
+        own.GEMINI_API_BASE && second
+          ? keeps(second)
+          : env.GOOGLE_GEMINI_BASE_URL === own.GOOGLE_GEMINI_BASE_URL;
+      return { words, env: isCaptured && !isKept ? { ...env, ...geminiApiBase(url, upstreams, own) } : env };
+    },
+  };
+};
 
 /** The named upstreams, and the user's own GEMINI_API_BASE as a second address of Gemini. */
 export function withGeminiApiBase(

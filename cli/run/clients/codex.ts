@@ -2,19 +2,17 @@
 // file of the user is changed, and the calls still go to the same upstream.
 
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { addressOf, baseUrls } from '../../lib/agent-env/base-urls.ts';
-import { CODEX, clientOfWord } from '../../lib/agent-env/clients.ts';
-import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
-import { readTextFileSync } from '../../lib/runtime/text-file.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { Terminal } from '../command/command.ts';
-import { ownUpstreams } from '../serve/environment.ts';
-import { programAt, withOptions } from './started-program.ts';
+import { addressOf, baseUrls } from '../../../lib/agent-env/base-urls.ts';
+import { CODEX, clientOfWord } from '../../../lib/agent-env/clients.ts';
+import { parseUpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { findExecutable, readText } from '../../command/local-files.ts';
+import { ownUpstreams } from '../../serve/environment.ts';
+import { programAt, withOptions } from '../started-program.ts';
+import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
 /** Contains a `codex` shim that redirects the real Codex when a shell or another program starts it. */
 const SHIMS = fileURLToPath(new URL('../../bin/clients', import.meta.url));
@@ -23,48 +21,38 @@ const OPENAI = 'openai';
 /** The sidecar's address for the upstream of Codex, used if that differs from the OpenAI upstream of other programs. */
 const OWN_ADDRESS = addressOf(OPENAI, 1);
 
-/** What a command is started with. */
-export type StartedCommand = { readonly words: readonly string[]; readonly env: NodeJS.ProcessEnv };
-
-/** How to redirect Codex if the command starts it. */
-export type ClientRedirect = {
-  /** The settings that the sidecar needs for it. */
-  readonly settings: Pick<SidecarSettings, 'upstreams'>;
-  /**
-   * Rewrites the command to use the sidecar at `base` (FLYBALL_URL). `env` must already be the governed environment.
-   */
-  redirect(command: StartedCommand, base: string): StartedCommand;
-};
-
-/** Plans the redirect for this command. `isShared`: the sidecar is joined, so its upstreams cannot be changed. */
-export function redirectClients(
-  words: readonly string[],
-  terminal: Terminal,
-  { upstreams, isShared }: Pick<SidecarSettings, 'upstreams'> & { readonly isShared: boolean },
-): ClientRedirect {
+/** Gives Codex the sidecar's address, unless it keeps its own. */
+export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => {
   const { env } = terminal;
-  const none: ClientRedirect = { settings: { upstreams }, redirect: (command) => command };
+  const none: ReturnType<ClientSetup> = { apply: (command) => command };
   const at = codexWordOf(words);
-  const isInstalled = isOnPath('codex', env.PATH);
+  const isInstalled = findExecutable('codex', env.PATH) !== undefined;
   const own = at === undefined && !isInstalled ? undefined : codexUrl(env);
   const usual = upstreams?.get(OPENAI) ?? usualUrl(env);
   if (own === undefined || usual === undefined) return none;
-  const isUsual = upstreams?.has(OPENAI) === true || sameUrl(own, usual);
-  if (!isUsual && isShared) return none;
+  const isNamed = upstreams?.has(OPENAI) === true;
+  const isUsual = isNamed || sameUrl(own, usual);
+  if (!isUsual && isJoined) return none;
   const address = isUsual ? OPENAI : OWN_ADDRESS;
   return {
-    settings: { upstreams: isUsual ? upstreams : new Map([...(upstreams ?? []), [OWN_ADDRESS, own]]) },
-    redirect: (command, base) => {
+    upstreams: isUsual ? upstreams : new Map([...(upstreams ?? []), [OWN_ADDRESS, own]]),
+    apply: (command, { url: base, capture, keeps }) => {
+      if (!isNamed && keeps(own)) return command;
       const { OPENAI_BASE_URL: url = '' } = baseUrls(PROVIDERS, base, { [OPENAI]: address });
+      const warning = capture === 'all' ? '' : CHATGPT;
+      const ofShim = {
+        FLYBALL_CODEX_URL: url,
+        FLYBALL_CODEX_WARNING: warning,
+        PATH: `${SHIMS}${delimiter}${command.env.PATH}`,
+      };
       return {
-        words: at === undefined ? words : withAddress(command, { at, url, terminal }),
-        env: isInstalled
-          ? { ...command.env, FLYBALL_CODEX_URL: url, PATH: `${SHIMS}${delimiter}${command.env.PATH}` }
-          : command.env,
+        words:
+          at === undefined ? words : withAddress(command, { at, url, warn: () => terminal.err(warning) }),
+        env: isInstalled ? { ...command.env, ...ofShim } : command.env,
       };
     },
   };
-}
+};
 
 /**
  * The position of Codex in a command that names it by path or package. Undefined for plain `codex`, which the shim
@@ -77,15 +65,15 @@ function codexWordOf(words: readonly string[]): number | undefined {
 }
 
 const CHATGPT =
-  'flyball: Codex is signed in with ChatGPT: its calls are not governed; sign in with an API key for that\n';
+  'flyball: Codex is signed in with ChatGPT: its calls are not governed without --capture all\n';
 
 function withAddress(
   { words, env }: StartedCommand,
-  { at, url, terminal }: { readonly at: number; readonly url: string; readonly terminal: Terminal },
+  { at, url, warn }: { readonly at: number; readonly url: string; warn(): void },
 ): readonly string[] {
   if (words.some((word) => word.includes(`${CODEX.key}=`))) return words;
   if (isChatGpt(at === 0 ? words[0] : 'codex', env)) {
-    terminal.err(CHATGPT);
+    warn();
     return words;
   }
   return withOptions(words, at, ['-c', `${CODEX.key}="${url}"`]);
@@ -108,7 +96,7 @@ function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
 }
 
 /** Whether the text of Codex's `auth.json` is of a ChatGPT account. */
-export function isChatGptSignIn(auth: string): boolean {
+function isChatGptSignIn(auth: string): boolean {
   // Earlier versions write no `auth_mode`. They prefer an API key to an account.
   return /"auth_mode"\s*:\s*"chatgpt/.test(auth) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(auth);
 }
@@ -138,25 +126,4 @@ function defaultUrl(): URL | undefined {
 
 function sameUrl(a: URL, b: URL): boolean {
   return a.href.replace(/\/+$/, '') === b.href.replace(/\/+$/, '');
-}
-
-/** The text of a file; '' if it cannot be read. */
-export function readText(file: string): string {
-  try {
-    return readTextFileSync(file);
-  } catch {
-    return ''; // Most users have none.
-  }
-}
-
-/** Whether a program of this name is found in `path`, a list like PATH. */
-export function isOnPath(program: string, path = ''): boolean {
-  return path.split(delimiter).some((folder) => {
-    try {
-      accessSync(join(folder, program), constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
 }

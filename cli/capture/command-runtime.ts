@@ -1,0 +1,136 @@
+// Finds out what runs a command, and so which capture reaches it. No program is started.
+
+import { closeSync, openSync, readSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { findExecutable, readText } from '../command/local-files.ts';
+import { packageScriptOf, withoutWrappers } from '../run/started-program.ts';
+
+/**
+ * - hooked: Node or Python, which load the hooks.
+ * - launcher: a shell or the like, which may start anything.
+ * - unhooked-node, unhooked-python: they are started in a way that keeps the hooks out.
+ * - java: it needs the proxy and a trust store in its own options.
+ * - native: it obeys HTTPS_PROXY and the trust variables.
+ * - untrusting: it would reject the sidecar's certificate, as Go on macOS and Rust with built-in roots do.
+ */
+export type Runtime =
+  | 'hooked'
+  | 'launcher'
+  | 'unhooked-node'
+  | 'unhooked-python'
+  | 'java'
+  | 'native'
+  | 'untrusting';
+
+const NODE = /^(?:node|nodejs|npm|npx|pnpm|pnpx|yarn)$/;
+const PYTHON = /^(?:(?:python|pypy)[\d.]*t?|uv|uvx)$/;
+
+const BY_NAME: readonly (readonly [RegExp, Runtime])[] = [
+  [/^(?:java|mvnw?|gradlew?|kotlin|scala|sbt|jbang|groovy)$/, 'java'],
+  [/^(?:bunx?|deno)$/, 'native'],
+  [/^(?:(?:ba|da|z|k|fi)?sh|g?make|just)$/, 'launcher'],
+];
+
+/** Under Node's permission model the hook may not be read. */
+export const NODE_PERMISSION = /^--(?:experimental-)?permission$/;
+
+/** Linux allows four interpreters in a chain. */
+const MAX_DEPTH = 4;
+
+const CHUNK_BYTES = 2 ** 20;
+const TRUST_VARIABLE = 'SSL_CERT_FILE';
+
+/** These libraries read the trust variable. A program names its libraries at its beginning. */
+const TRUSTING_LIBRARIES = ['libssl.so', 'libcurl.so', 'libruby'];
+
+/**
+ * The runtime of a command that is started in the working directory with this environment. If it `isTrusting`, a binary
+ * is taken for `native` without being searched, which takes time.
+ */
+export function runtimeOf(
+  words: readonly string[],
+  env: NodeJS.ProcessEnv,
+  isTrusting = false,
+  depth = 0,
+): Runtime {
+  const [program = '', ...args] = withoutWrappers(words);
+  const name = basename(program);
+  const wrappers = words.slice(0, -args.length - 1);
+  if (NODE.test(name)) return runtimeOfNode([...wrappers, name, ...args], env, depth);
+  if (PYTHON.test(name))
+    return ignoresEnvironment(args) || replaces('PYTHONPATH', wrappers) ? 'unhooked-python' : 'hooked';
+  const named = BY_NAME.find(([pattern]) => pattern.test(name))?.[1];
+  const file = named === undefined && depth < MAX_DEPTH ? findExecutable(program, env.PATH) : undefined;
+  if (file === undefined) return named ?? 'hooked';
+  const found = inspect(file, isTrusting);
+  return typeof found === 'string'
+    ? found
+    : runtimeOf([...wrappers, ...found, file, ...args], env, isTrusting, depth + 1);
+}
+
+/** The `node-options` of npm or pnpm, which replace NODE_OPTIONS in scripts; undefined if there are none. */
+export function findNpmNodeOptions(env: NodeJS.ProcessEnv): string | undefined {
+  const texts = ['.npmrc', 'pnpm-workspace.yaml', join(env.HOME ?? '', '.npmrc')].map(readText).join('\n');
+  const written = /^\s*(?:node-options\s*=|nodeOptions:)[ \t]*(["']?)(.+?)\1\s*$/m.exec(texts)?.[2];
+  const options = env.npm_config_node_options || env.NPM_CONFIG_NODE_OPTIONS || written;
+  return options?.includes('NODE_OPTIONS') ? undefined : options;
+}
+
+function runtimeOfNode(words: readonly string[], env: NodeJS.ProcessEnv, depth: number): Runtime {
+  const script = packageScriptOf(words);
+  const ofScript =
+    script.length > 0 && depth < MAX_DEPTH ? runtimeOf(script, env, false, depth + 1) : 'hooked';
+  if (ofScript !== 'hooked' && ofScript !== 'untrusting' && ofScript !== 'launcher') return ofScript;
+  const isNpm = words.some((word) => /^p?np[mx]$/.test(word));
+  const isUnhooked =
+    words.some((word) => NODE_PERMISSION.test(word)) ||
+    replaces('NODE_OPTIONS', [...words, ...script]) ||
+    (isNpm && findNpmNodeOptions(env) !== undefined);
+  return isUnhooked ? 'unhooked-node' : 'hooked';
+}
+
+/** Whether one of the words sets the variable without its old value. */
+function replaces(variable: string, words: readonly string[]): boolean {
+  return words.some((word) => word.startsWith(`${variable}=`) && !word.includes('$'));
+}
+
+/** Whether Python's own options, which end at the script, `-c` or `-m`, make it ignore PYTHONPATH or `site`. */
+function ignoresEnvironment([first = '', ...others]: readonly string[]): boolean {
+  if (/^-[bBdiOPqRsuvx]*[EIS]/.test(first)) return true;
+  if (!/^-[a-zA-Z]/.test(first) || /^-[bBdiOPqRsuvx]*[cm]/.test(first)) return false;
+  return ignoresEnvironment(/^-[WX]$/.test(first) ? others.slice(1) : others);
+}
+
+/** The words of a script's interpreter, or the runtime of any other file. */
+function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime {
+  let fd: number | undefined;
+  try {
+    fd = openSync(file, 'r');
+    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+    const head = chunk.subarray(0, readSync(fd, chunk, 0, CHUNK_BYTES, 0));
+    const start = head.toString('utf8', 0, 1_024);
+    // pip starts Python from a shell if its path is long or has a space.
+    const line = /^#!\/bin\/sh\n'''exec' (.*) "\$0"/.exec(start)?.[1] ?? /^#!(.*)/.exec(start)?.[1];
+    if (line !== undefined)
+      return line.match(/"[^"]*"|'[^']*'|\S+/g)?.map((word) => word.replaceAll(/["']/g, '')) ?? 'launcher';
+    if (!start.includes('\0')) return 'launcher';
+    return isTrusting ||
+      TRUSTING_LIBRARIES.some((name) => head.includes(name)) ||
+      namesTrustVariable(fd, chunk)
+      ? 'native'
+      : 'untrusting';
+  } catch {
+    return 'untrusting';
+  } finally {
+    if (fd !== undefined) closeSync(fd);
+  }
+}
+
+/** A program that reads the variable has its name among its strings. */
+function namesTrustVariable(fd: number, chunk: Buffer): boolean {
+  for (let at = 0; ; at += chunk.length - TRUST_VARIABLE.length) {
+    const length = readSync(fd, chunk, 0, chunk.length, at);
+    if (chunk.subarray(0, length).includes(TRUST_VARIABLE)) return true;
+    if (length < chunk.length) return false;
+  }
+}

@@ -1,0 +1,45 @@
+// Finds the certificates that a command's Java trusts. Its new trust store must have them all, or other hosts would fail.
+
+import { existsSync, realpathSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { HOOK_FOLDER_PREFIX, OWN_JAVA_OPTION } from '../../lib/agent-env/capture-variables.ts';
+import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
+import { findExecutable } from '../command/local-files.ts';
+
+/** `problem` says why Java cannot get the proxy, and how to fix that. */
+export type JavaRoots =
+  | { readonly kind: 'found'; readonly file: string; readonly certificates: readonly string[] }
+  | { readonly kind: 'none'; readonly problem: string };
+
+/** The trust store of the Java that these words start, or else of the one on PATH. */
+export function findJavaRoots(words: readonly string[], env: NodeJS.ProcessEnv): JavaRoots {
+  const none = (problem: string): JavaRoots => ({ kind: 'none', problem });
+  if (OWN_JAVA_OPTION.test([...words, env._JAVA_OPTIONS].join(' ')))
+    return none(
+      'its options set a proxy or a trust store: move the trust store to JAVA_TOOL_OPTIONS, and the proxy to HTTPS_PROXY',
+    );
+  const options = [env.JAVA_TOOL_OPTIONS, env.JDK_JAVA_OPTIONS].join(' ');
+  // The proxy of an outer run is in HTTPS_PROXY too.
+  if (
+    /-D(?:https\.proxyHost|socksProxyHost)=/.test(options) &&
+    !options.includes(HOOK_FOLDER_PREFIX) &&
+    !(env.HTTPS_PROXY || env.https_proxy)
+  )
+    return none('it has a proxy of its own: set that in HTTPS_PROXY too');
+  const [, quoted, plain = quoted] =
+    [...options.matchAll(/-Djavax\.net\.ssl\.trustStore=(?:"([^"]*)"|(\S+))/g)].at(-1) ?? [];
+  const file = plain ?? findCacerts(words, env);
+  if (file === undefined) return none('its trust store was not found: set JAVA_HOME');
+  const certificates = readCertificates(file);
+  return certificates.length > 0
+    ? { kind: 'found', file, certificates }
+    : none(
+        `its trust store ${file} is encrypted or unreadable: convert it with keytool -importkeystore -deststoretype JKS`,
+      );
+}
+
+function findCacerts(words: readonly string[], { PATH, JAVA_HOME }: NodeJS.ProcessEnv): string | undefined {
+  const java = findExecutable(words.find((word) => basename(word) === 'java') ?? 'java', PATH);
+  const homes = [java && join(realpathSync(java), '../..'), JAVA_HOME];
+  return homes.flatMap((home) => (home ? join(home, 'lib/security/cacerts') : [])).find(existsSync);
+}

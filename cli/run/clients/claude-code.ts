@@ -1,0 +1,38 @@
+// The setup for Claude Code. `flyball run --client-limits` makes it show the limits itself, which is opt-in because it
+// changes how Claude Code works.
+
+import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
+import { CLIENT_LIMITS } from '../../../sidecar/identity/header-roles.ts';
+import type { ClientSetup } from './client-setup.ts';
+
+/** Applies `--client-limits`, and warns of each cloud whose calls neither a base URL nor the proxy governs. */
+export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
+  apply: ({ words, env }, { capture }) => {
+    for (const [cloud, [selector, url]] of Object.entries(CLAUDE_CODE.clouds ?? {})) {
+      if (capture === 'hooks' && env[selector] && env[url] === terminal.env[url])
+        terminal.err(
+          `flyball: warning: calls of Claude Code to ${cloud} are not governed: give --capture all\n`,
+        );
+    }
+    return { words, env: clientLimits ? clientLimitsEnvironment(env) : env };
+  },
+});
+
+/** The error if the mode lacks an API key or token; otherwise undefined. */
+export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {
+  return env.ANTHROPIC_API_KEY || env.ANTHROPIC_AUTH_TOKEN
+    ? undefined
+    : '--client-limits: Claude Code shows limits only with a key: set ANTHROPIC_API_KEY';
+}
+
+/** The environment in which Claude Code treats the sidecar as a gateway. */
+export function clientLimitsEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const place = env.ANTHROPIC_AUTH_TOKEN ? 'authorization' : 'x-api-key';
+  const headers = [env.ANTHROPIC_CUSTOM_HEADERS, `${CLIENT_LIMITS}: ${place}`];
+  return {
+    ...env,
+    CLAUDE_CODE_USE_GATEWAY: '1',
+    ANTHROPIC_AUTH_TOKEN: env.ANTHROPIC_AUTH_TOKEN || env.ANTHROPIC_API_KEY,
+    ANTHROPIC_CUSTOM_HEADERS: headers.filter(Boolean).join('\n'),
+  };
+}

@@ -1,0 +1,70 @@
+// The hint at the end of a run in which no call was governed.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isUsed, type NamedUpstreams, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { setupHintOf } from '../../lib/agent-env/clients.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import type { CaptureMode } from '../capture/capture-setting.ts';
+import { findBedrockFix } from '../serve/environment.ts';
+
+const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
+  baseUrlVariables.slice(0, 1),
+);
+
+const OLLAMA_HINTS = {
+  off: 'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
+  on: 'flyball: if a native program calls Ollama, set OLLAMA_HOST=127.0.0.1:11434\n',
+} as const;
+
+const CAPTURE_LEADS = {
+  hooks:
+    'a native program needs --capture all, and a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates needs --upstream NAME=API+URL',
+  all: 'if it calls a host that is not in docs/guides/agents-and-providers.md#captured-hosts-and-certificates, name that with --upstream NAME=API+URL',
+} as const;
+
+/** Variables that give an AWS SDK a region or credentials. */
+const AWS_VARIABLE =
+  /^AWS_(?:(?:DEFAULT_)?REGION|PROFILE|ACCESS_KEY_ID|ROLE_ARN|CONFIG_FILE|SHARED_CREDENTIALS_FILE|CONTAINER_CREDENTIALS_\w+)$/;
+
+/** What `flyball run` was given. */
+type EndedCommand = {
+  readonly words: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  readonly upstreams: NamedUpstreams | undefined;
+  readonly isJoined: boolean;
+  readonly capture: CaptureMode;
+};
+
+/** Says how to point the agent at the sidecar; '' if any call arrived. */
+export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
+  // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
+  if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
+  const { words, env, upstreams, isJoined, capture } = command;
+  const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
+  const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
+  // Under `all` no agent needs to be given an address.
+  const lead = capture === 'all' ? undefined : setupHintOf(words);
+  const ofOllama =
+    lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
+  return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
+}
+
+/** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */
+function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
+  return PROVIDERS.some(
+    (provider) => provider.name === 'ollama' && !isUsed(provider, env) && !upstreams?.has('ollama'),
+  );
+}
+
+function mayCallAws(env: NodeJS.ProcessEnv): boolean {
+  if (Object.keys(env).some((name) => env[name] && AWS_VARIABLE.test(name))) return true;
+  return env.HOME !== undefined && existsSync(join(env.HOME, '.aws'));
+}
+
+/** Built lazily: loading the locale data takes 50 ms and some memory. */
+function usualLead(): string {
+  const names = new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(VARIABLES);
+  return `an agent must read its address from ${names}`;
+}

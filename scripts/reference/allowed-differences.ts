@@ -1,0 +1,36 @@
+// What may differ between a program alone and the same under `flyball run`. The differential test of `make clients`
+// fails on any other difference, and docs/reference/errors.md lists these.
+
+/** `pattern` matches the text of a difference: see test/real-agents/differential/differences.ts. */
+export type AllowedDifference = { readonly name: string; readonly pattern: RegExp; readonly reason: string };
+
+export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
+  {
+    name: 'framing',
+    pattern: / header (?:connection|keep-alive|transfer-encoding|content-length|te|sec-websocket-\w+):/,
+    reason:
+      'The sidecar has its own connection to the host, usually over HTTP/1.1, so the headers of one hop differ.',
+  },
+  {
+    name: 'compression',
+    pattern:
+      /^POST \S*\/(?:messages|responses|completions|chat|converse[\w-]*|invoke[\w-]*|\S+:\w+Content)\b\S* header accept-encoding:/,
+    reason:
+      'Under a tool rule, or to read the usage of a stream, the sidecar asks for an uncompressed response.',
+  },
+  {
+    name: 'preconnect',
+    pattern: /^HEAD api\.anthropic\.com\/api\/hello[: ]/,
+    reason: 'Behind any proxy, Claude Code does not open its connection early.',
+  },
+  {
+    name: 'logged proxy',
+    pattern: /^file \.copilot\/logs\/\S+: .* Proxy configuration:/,
+    reason: 'Copilot CLI writes the proxy variables to its log.',
+  },
+  {
+    name: 'Java notice',
+    pattern: /^stderr: \+NOTE: Picked up JDK_JAVA_OPTIONS:/,
+    reason: 'Java prints the options that it takes from the environment.',
+  },
+];

@@ -1,0 +1,26 @@
+// Reads the first record of a TLS connection (RFC 8446, 4.1.2), to tell a gRPC client from others.
+
+const RECORD_HEADER_BYTES = 5;
+/** The session id follows the header of the handshake, the version and the random value. */
+const SESSION_ID_AT = RECORD_HEADER_BYTES + 4 + 2 + 32;
+const ALPN = 16;
+
+/** Whether the whole first record has arrived. It has at most 64 KiB. */
+export function isHelloComplete(bytes: Buffer): boolean {
+  return bytes.length >= RECORD_HEADER_BYTES && bytes.length >= RECORD_HEADER_BYTES + bytes.readUInt16BE(3);
+}
+
+/** Whether the client offers HTTP/2 but not HTTP/1.1, as gRPC does. False if the hello is malformed. */
+export function offersOnlyHttp2(hello: Buffer): boolean {
+  try {
+    const ciphersAt = SESSION_ID_AT + 1 + hello.readUInt8(SESSION_ID_AT);
+    const compressionAt = ciphersAt + 2 + hello.readUInt16BE(ciphersAt);
+    let at = compressionAt + 1 + hello.readUInt8(compressionAt) + 2;
+    while (hello.readUInt16BE(at) !== ALPN) at += 4 + hello.readUInt16BE(at + 2);
+    const protocols = hello.subarray(at + 6, at + 4 + hello.readUInt16BE(at + 2));
+    return protocols.includes('\x02h2') && !protocols.includes('\x08http/1.1');
+  } catch {
+    // A read went past the end: there is no such extension.
+    return false;
+  }
+}

@@ -1,0 +1,269 @@
+# The hooks for Python. A connection to a captured address goes to the sidecar, and trusts its CA whatever roots the
+# client has chosen. sitecustomize.py runs this file, and sets FOLDER to the directory of both.
+import errno
+import os
+import sys
+
+# Stands for a captured host between the look-up and `connect`, because anyio keeps only the address of a look-up.
+MARK = "127.70.66.1"
+settings = {}
+
+
+def read_settings():
+    """Now, because the run may end before the first connection. They are parsed only then."""
+    try:
+        with open(os.path.join(FOLDER, "capture.json"), "rb") as file:
+            return file.read()
+    except OSError:
+        return b'{"names": [], "addresses": []}'
+
+
+SETTINGS_TEXT = read_settings()
+
+
+def setting(name):
+    if not settings:
+        import json
+
+        settings.update(json.loads(SETTINGS_TEXT))
+    return settings[name]
+
+
+def to_text(host):
+    """Under `python -bb`, comparing bytes with a string is an error."""
+    return host.decode("latin-1") if isinstance(host, (bytes, bytearray)) else str(host)
+
+
+def is_in(name, host, ending=""):
+    """As in a certificate, * stands for the first label."""
+    text = to_text(host).lower().rstrip(".")
+    return text + ending in setting(name) or "*." + text.partition(".")[2] + ending in setting(name)
+
+
+def is_captured(host, port):
+    return is_in("addresses", host, ":%s" % {"https": 443, "http": 80}.get(to_text(port), to_text(port)))
+
+
+def marked(host, port, flags):
+    """A server looks up its own address too, and `connect` knows the addresses of this machine."""
+    passive = 1
+    is_name = to_text(host) not in ("localhost", "::1") and not to_text(host).replace(".", "").isdigit()
+    return MARK if is_name and not flags & passive and is_captured(host, port) else host
+
+
+def is_down(host, port):
+    """Programs connect to a port of this machine to learn whether its server runs. So that server is tried first."""
+    import _socket
+
+    if host not in ("localhost", "127.0.0.1", "::1"):
+        return False
+    for family, kind, _, _, address in _socket.getaddrinfo(host, port, 0, _socket.SOCK_STREAM):
+        try:
+            probe = _socket.socket(family, kind)
+        except OSError:
+            continue
+        probe.settimeout(1)
+        error = probe.connect_ex(address)
+        probe.close()
+        if error != errno.ECONNREFUSED:
+            return False
+    return True
+
+
+def redirected(host, port):
+    host = to_text(host)
+    is_redirected = host == MARK or (is_captured(host, port) and not is_down(host, port))
+    return ("127.0.0.1", setting("port")) if is_redirected else None
+
+
+def replace(owner, name, wrapper):
+    """Gives the wrapper the identity of the function that it replaces, so that it can be pickled and inspected."""
+    original = getattr(owner, name)
+    is_class = isinstance(owner, type)
+    wrapper.__module__ = owner.__module__ if is_class else owner.__name__
+    wrapper.__qualname__ = "%s.%s" % (owner.__qualname__, name) if is_class else name
+    wrapper.__name__, wrapper.__doc__, wrapper.__wrapped__ = name, original.__doc__, original
+    setattr(owner, name, wrapper)
+
+
+def hook_resolver(module):
+    look_up = module.getaddrinfo
+
+    def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
+        return look_up(marked(host, port, flags), port, family, type, proto, flags)
+
+    replace(module, "getaddrinfo", getaddrinfo)
+
+
+def hook_socket(socket):
+    def redirecting(connect):
+        def wrapped(self, address):
+            is_tcp = self.family in (socket.AF_INET, socket.AF_INET6) and self.type & socket.SOCK_STREAM
+            other = is_tcp and isinstance(address, tuple) and len(address) > 1 and redirected(*address[:2])
+            if other and self.family == socket.AF_INET6:
+                other = ("::ffff:" + other[0], other[1])
+            return connect(self, other or address)
+
+        return wrapped
+
+    hook_resolver(socket)
+    for name in ("connect", "connect_ex"):
+        replace(socket.socket, name, redirecting(getattr(socket.socket, name)))
+
+
+def hook_ssl(ssl):
+    def trusting(wrap):
+        def wrapped(self, *args, **kwargs):
+            # anyio passes the name by position.
+            names = [name for name in (kwargs.get("server_hostname"),) + args if isinstance(name, (str, bytes))]
+            if any(is_in("names", name) for name in names):
+                self.load_verify_locations(cadata=setting("ca"))
+            return wrap(self, *args, **kwargs)
+
+        return wrapped
+
+    for name in ("wrap_socket", "wrap_bio"):
+        replace(ssl.SSLContext, name, trusting(getattr(ssl.SSLContext, name)))
+
+
+def hook_pyopenssl(ssl):
+    """pyOpenSSL verifies certificates by itself, but its sockets are redirected like any other."""
+    set_name = ssl.Connection.set_tlsext_host_name
+
+    def set_tlsext_host_name(self, name):
+        if is_in("names", name):
+            from OpenSSL import crypto
+
+            ca = crypto.load_certificate(crypto.FILETYPE_PEM, setting("ca").encode())
+            self.get_context().get_cert_store().add_cert(ca)
+        return set_name(self, name)
+
+    replace(ssl.Connection, "set_tlsext_host_name", set_tlsext_host_name)
+
+
+def hook_uvloop(uvloop):
+    """uvloop resolves and connects in C."""
+    look_up, create = uvloop.Loop.getaddrinfo, uvloop.Loop.create_connection
+
+    def getaddrinfo(self, host, port, **kwargs):
+        return look_up(self, marked(host, port, kwargs.get("flags", 0)), port, **kwargs)
+
+    def create_connection(self, protocol_factory, host=None, port=None, **kwargs):
+        other = host and redirected(host, port)
+        if other and kwargs.get("ssl") and not kwargs.get("server_hostname"):
+            kwargs["server_hostname"] = host
+        return create(self, protocol_factory, *(other or (host, port)), **kwargs)
+
+    replace(uvloop.Loop, "getaddrinfo", getaddrinfo)
+    replace(uvloop.Loop, "create_connection", create_connection)
+
+
+def hook_aiohttp(resolver):
+    """Where aiodns is installed, aiohttp resolves names in C."""
+    resolver.DefaultResolver = resolver.ThreadedResolver
+
+
+def hook_litellm(_):
+    """Given a base URL for Gemini, LiteLLM can neither cache contexts nor upload files. Its calls to Google are captured."""
+    if os.environ.get("GEMINI_API_BASE") == os.environ["FLYBALL_URL"] + "/gemini/v1beta" and setting("isGeminiUsual"):
+        del os.environ["GEMINI_API_BASE"]
+
+
+def hook_os(os):
+    """A launcher, such as opentelemetry-instrument, puts a sitecustomize of its own first, and replaces itself."""
+    execv, execve = os.execv, os.execve
+
+    def lead(env):
+        paths = env.get("PYTHONPATH", "").split(os.pathsep)
+        if FOLDER in paths:
+            env["PYTHONPATH"] = os.pathsep.join([FOLDER] + [path for path in paths if path != FOLDER])
+        return env
+
+    def leading_execv(path, argv):
+        lead(os.environ)
+        execv(path, argv)
+
+    def leading_execve(path, argv, env):
+        execve(path, argv, lead(dict(env)))
+
+    replace(os, "execv", leading_execv)
+    replace(os, "execve", leading_execve)
+
+
+HOOKS = {
+    "os": hook_os,
+    "socket": hook_socket,
+    "ssl": hook_ssl,
+    "gevent.socket": hook_socket,
+    "gevent.ssl": hook_ssl,
+    "eventlet.support.greendns": hook_resolver,
+    "eventlet.green.ssl": hook_ssl,
+    "OpenSSL.SSL": hook_pyopenssl,
+    "uvloop": hook_uvloop,
+    "aiohttp.resolver": hook_aiohttp,
+    "litellm": hook_litellm,
+}
+
+
+def hook(module):
+    try:
+        HOOKS[module.__name__](module)
+    except Exception:
+        # Another module of that name, or a version that is built otherwise. The program goes on without this hook.
+        pass
+
+
+class Finder:
+    """Hooks a module when it is imported, so that a program without network pays nothing."""
+
+    # The finders of tracers also ask all others, and so ask this one again.
+    searching = set()
+
+    @staticmethod
+    def find_spec(name, path=None, target=None):
+        if name not in HOOKS or name in Finder.searching:
+            return None
+        Finder.searching.add(name)
+        try:
+            finders = (each for each in sys.meta_path if hasattr(each, "find_spec"))
+            spec = next(filter(None, (each.find_spec(name, path, target) for each in finders)), None)
+        finally:
+            Finder.searching.discard(name)
+        if spec and hasattr(spec.loader, "exec_module"):
+            hook_after_loading(spec.loader, name)
+        return spec
+
+
+def hook_after_loading(loader, name):
+    """One loader may serve many modules, as that of a zip file does."""
+    run = loader.exec_module
+
+    def exec_module(module):
+        run(module)
+        if module.__name__ == name:
+            hook(module)
+
+    loader.exec_module = exec_module
+
+
+started = {FOLDER}
+
+
+def run_next_sitecustomize():
+    """Runs the next sitecustomize that has not run yet, and leaves that one for `import sitecustomize`."""
+    from importlib.machinery import PathFinder
+
+    # One that comes earlier has run ours.
+    later = sys.path[sys.path.index(FOLDER) + 1 :] if FOLDER in sys.path else sys.path
+    spec = PathFinder.find_spec("sitecustomize", [path for path in later if path not in started])
+    if spec and spec.origin:
+        from importlib.util import module_from_spec
+
+        started.add(os.path.dirname(spec.origin))
+        module = sys.modules["sitecustomize"] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+
+
+for loaded in set(HOOKS) & set(sys.modules):
+    hook(sys.modules[loaded])
+sys.meta_path.insert(0, Finder)

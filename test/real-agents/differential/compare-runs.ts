@@ -1,0 +1,99 @@
+// The differential test: runs a program alone and under `flyball run` with limits that do not bind, and compares.
+
+import { rmSync } from 'node:fs';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { removalsOf, startWorld, victimsOf } from '../capture/trial.ts';
+import { runClient, runInHome } from '../run-client.ts';
+import { ANSWER } from '../trial.ts';
+import { explain, findDifferences, withoutNoise } from './differences.ts';
+import { type Observation, toObservation } from './observation.ts';
+import type { ComparedProgram } from './programs.ts';
+
+const POLICY = policyOf(
+  [
+    '{name: tokens, unit: TotalTokens, rates: [{limit: 100M, window: 1m}]}',
+    '{name: spend, unit: USD, budget: {limit: "1000.00", period: Day}}',
+  ],
+  '  restrictedActions: [SendMail]\n',
+);
+
+/** How often the program may be run alone again, to find what varies without Flyball. */
+const MAX_CONTROLS = 2;
+
+const MAX_SHOWN = 400;
+
+export type Comparison = {
+  /** How much was compared, in words. */
+  readonly compared: string;
+  /** The names of the allowed differences that were seen. */
+  readonly allowed: readonly string[];
+  /** Every other difference, and what else went wrong. Empty if the test passes. */
+  readonly unexplained: readonly string[];
+};
+
+/** Must run in the namespace of test/cli/capture/namespace.ts, one program at a time. `path` precedes the usual PATH. */
+export async function compareRuns(program: ComparedProgram, path: string): Promise<Comparison> {
+  const home = createFolder();
+  const alone = await observe(program, { home, path, isGoverned: false });
+  const governed = await observe(program, { home, path, isGoverned: true });
+  const differences = findDifferences(alone.facts, governed.facts);
+  let unexplained = differences.filter(
+    (difference) => explain(difference) === undefined,
+  ) as typeof differences;
+  for (let controls = 0; controls < MAX_CONTROLS && unexplained.length > 0; controls++) {
+    const control = await observe(program, { home, path, isGoverned: false });
+    unexplained = withoutNoise(unexplained, findDifferences(alone.facts, control.facts));
+  }
+  return {
+    compared: `requests: ${alone.requests}, files: ${alone.facts.get('file')?.length}`,
+    allowed: [...new Set(differences.flatMap((difference) => explain(difference) ?? []))].sort(),
+    unexplained: [
+      ...alone.problems,
+      ...governed.problems,
+      ...unexplained.map(({ text }) => text.slice(0, MAX_SHOWN)),
+    ],
+  };
+}
+
+type Observed = {
+  readonly facts: Observation;
+  readonly requests: number;
+  readonly problems: readonly string[];
+};
+
+/** Every run starts with the same files at the same path, in front of new mocks. */
+async function observe(
+  program: ComparedProgram,
+  { home, path, isGoverned }: { readonly home: Folder; readonly path: string; readonly isGoverned: boolean },
+): Promise<Observed> {
+  const { command, flags, env = {}, files, answer = ANSWER } = program;
+  const calls = removalsOf(program);
+  const { internet, ollama, check, close, ...world } = await startWorld(calls, path);
+  // Some agents list their working directory in the prompt, so Flyball's state must not be in it.
+  const surroundings = { ...world.surroundings, env: { XDG_STATE_HOME: `${home.path}-state`, ...env } };
+  for (const [name, text] of Object.entries({ 'policy.yaml': POLICY, ...files, ...victimsOf(calls) }))
+    home.write(name, text);
+  try {
+    const governed = isGoverned ? await runClient(command, home, surroundings, flags) : undefined;
+    const run = governed ?? (await runInHome(command, home, surroundings));
+    const requests = [...internet.requests, ...ollama.requests];
+    const messages = internet.sockets.received;
+    // Two runs that fail alike would be equal.
+    const isDone = run.exitCode === 0 && run.text.includes(answer);
+    return {
+      facts: toObservation(run, home.path, requests, messages),
+      requests: requests.length + messages.length,
+      problems: [
+        ...(isDone
+          ? []
+          : [`did not finish ${governed ? 'under Flyball' : 'alone'}: ${run.text.slice(-2_000)}`]),
+        ...(governed ? check(governed.usage) : []),
+      ],
+    };
+  } finally {
+    home.remove();
+    rmSync(`${home.path}-state`, { recursive: true, force: true });
+    await close();
+  }
+}
