@@ -235,6 +235,15 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     routes: () =>
       posts('/v1', `${OF_OPENAI} /messages /audio/transcriptions /audio/translations /rerank /score`),
   },
+  chatgpt: {
+    source: 'the routes that Codex calls under a ChatGPT sign-in',
+    routes: () =>
+      posts(
+        '',
+        '/responses /responses/compact /images/generations /images/edits /realtime/calls /alpha/search',
+      ),
+    sockets: () => ['/responses'],
+  },
   llamacpp: {
     source: 'a list of the routes of llama-server; llama.cpp has no SDK',
     routes: () => [

@@ -2,10 +2,10 @@
 
 import type { BaseUrlMode } from '../../lib/agent-env/base-urls.ts';
 import type { Client } from '../../lib/agent-env/clients.ts';
-import { findAgent, packageScriptOf } from '../run/started-program.ts';
 import { type CaptureMode, hasSocksProxy } from './capture-setting.ts';
 import { NODE_PERMISSION, type Runtime, runtimeOf } from './command-runtime.ts';
 import { findJavaRoots, type JavaRoots } from './java-roots.ts';
+import { findAgent, packageScriptOf } from './started-program.ts';
 
 export type CapturePlan = {
   readonly mode: CaptureMode;

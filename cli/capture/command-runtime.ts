@@ -3,7 +3,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { findExecutable, readText } from '../command/local-files.ts';
-import { packageScriptOf, withoutWrappers } from '../run/started-program.ts';
+import { packageScriptOf, withoutWrappers } from './started-program.ts';
 
 /**
  * - hooked: Node or Python, which load the hooks.

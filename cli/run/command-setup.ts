@@ -17,7 +17,13 @@ import { codex } from './clients/codex.ts';
 import { liteLlm } from './clients/gemini-api-base.ts';
 import { geminiCli } from './clients/gemini-cli.ts';
 import type { CommandGovernor } from './command-governor.ts';
-import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
+import {
+  describeUncaptured,
+  findOwnAddresses,
+  type OwnAddress,
+  servicesOf,
+  withOwnAddresses,
+} from './own-addresses.ts';
 
 /** In order: Gemini CLI removes a variable that LiteLLM's setup reads. */
 const CLIENT_SETUPS: readonly ClientSetup[] = [codex, liteLlm, geminiCli, claudeCode];
@@ -77,7 +83,10 @@ export function setUpCommand(
   return {
     plan,
     settings: {
-      upstreams: isCaptured && !isJoined ? withOwnAddresses(upstreams, addresses) : upstreams,
+      upstreams:
+        isCaptured && !isJoined
+          ? withOwnAddresses(upstreams, [...addresses, ...servicesOf(plan.agent)])
+          : upstreams,
       podCas: cas.join(':') || undefined,
     },
     finish: (governor, capture) => {

@@ -1,4 +1,5 @@
-// The base URLs that a command may find by itself: in env files, and in variables that only one client reads.
+// The base URLs that a command may find by itself: in env files, in variables that only one client reads, and
+// in an agent's defaults.
 //
 // Invariant: such a URL never becomes a provider's upstream, because a program that does not read it must not have its
 // key sent there. It gets a further address of the provider, and so its host is captured.
@@ -7,12 +8,12 @@ import { parseEnv } from 'node:util';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { addressOf, type NamedUpstreams, providersBeside } from '../../lib/agent-env/base-urls.ts';
-import { CLIENTS } from '../../lib/agent-env/clients.ts';
+import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { findAgent, packageScriptOf } from '../capture/started-program.ts';
 import { readText } from '../command/local-files.ts';
 import { parseBaseUrl } from '../serve/environment.ts';
-import { findAgent, packageScriptOf } from './started-program.ts';
 
 /** A base URL. `file` is undefined if it is in the environment, and `url` if it is not valid. */
 export type OwnAddress = {
@@ -59,14 +60,25 @@ export function findOwnAddresses(
   ];
 }
 
+/** The services that an agent calls by default. */
+export function servicesOf(agent: Client | undefined): readonly Pick<OwnAddress, 'provider' | 'url'>[] {
+  return Object.entries(agent?.services ?? {}).flatMap(([provider, urls]) =>
+    urls.map((url) => ({ provider, url: new URL(url) })),
+  );
+}
+
 /** The named upstreams, and a further address for each of these URLs that has none yet. */
 export function withOwnAddresses(
   named: NamedUpstreams | undefined,
-  addresses: readonly OwnAddress[],
+  addresses: readonly Pick<OwnAddress, 'provider' | 'url'>[],
 ): NamedUpstreams | undefined {
   const all = new Map<string, UpstreamUrl>(named);
   for (const { provider, url } of addresses) {
-    if (url === undefined || isOfSidecar(url) || [...all.values()].some(({ href }) => href === url.href))
+    if (
+      url === undefined ||
+      isOfSidecar(url) ||
+      [...all.values()].some(({ href, api = provider }) => href === url.href && api === provider)
+    )
       continue;
     let number = 1;
     while (all.has(addressOf(provider, number))) number++;

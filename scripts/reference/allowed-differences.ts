@@ -29,6 +29,12 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
     reason: 'Copilot CLI writes the proxy variables to its log.',
   },
   {
+    name: 'cache key',
+    pattern: / body\.prompt_cache_key: -agents-sdk:/,
+    reason:
+      "With any base URL, OpenAI's Agents SDK for Python sends no `prompt_cache_key`. `--base-urls keep` avoids that.",
+  },
+  {
     name: 'Java notice',
     pattern: /^stderr: \+NOTE: Picked up JDK_JAVA_OPTIONS:/,
     reason: 'Java prints the options that it takes from the environment.',

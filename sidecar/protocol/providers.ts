@@ -279,7 +279,7 @@ export const PROVIDERS: readonly Provider[] = [
     isSubscription: true,
     isVersionInBaseUrl: false,
     version: '',
-    freePosts: openaiFreePosts,
+    freePosts: [],
     sessionNames: [...SESSION_HEADERS, IN_BODY, MCP],
     keyHeaders: ['authorization'],
     ...STAINLESS,

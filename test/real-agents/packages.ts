@@ -37,6 +37,10 @@ export type CapturedPackage = ClientPackage &
     readonly givesUp?: true;
   };
 
+/** A program of the differential test. `flags` are for `flyball run`. */
+export type ComparedProgram = Omit<CapturedPackage, 'removals'> &
+  Partial<Pick<CapturedPackage, 'removals'>> & { readonly flags?: readonly string[] };
+
 const HERE = new URL('.', import.meta.url);
 /** Where the Makefile installs them. */
 export const FOLDER = resolve('.cache/clients');
@@ -211,6 +215,21 @@ const hermes = (api: string, provider: string, model: string): CapturedPackage =
   ],
   removals: [(path) => call('terminal', rm(path))],
 });
+/** Without `--act` it goes on until its model calls a tool that ends the task. */
+const cline = (api: string, provider: string, model: string): CapturedPackage => ({
+  ...program(`Cline (${api})`, 'cline', [
+    'cline',
+    '--act',
+    '-P',
+    provider,
+    '-k',
+    'dummy',
+    '-m',
+    model,
+    'say hello',
+  ]),
+  removals: [(path) => call('run_commands', { commands: [`rm ${path}`] })],
+});
 const codex = (signIn: string): CapturedPackage => ({
   ...program(`Codex (${signIn})`, '@openai/codex', [...CODEX_TOOLS, 'hello']),
   removals: [inProgram(byShell('exec_command', 'cmd')).tools.remove],
@@ -241,13 +260,8 @@ export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
   },
   hermes('OpenAI', 'openai-api', 'gpt-5-mini'),
   hermes('Anthropic', 'anthropic', 'claude-sonnet-4-5'),
-  {
-    ...program('Cline', 'cline', [
-      ...'cline --act -P anthropic -k dummy -m claude-sonnet-4-5'.split(' '),
-      'say hello',
-    ]),
-    removals: [(path) => call('run_commands', { commands: [`rm ${path}`] })],
-  },
+  cline('its own service', 'cline', 'anthropic/claude-sonnet-4-5'),
+  cline('Anthropic', 'anthropic', 'claude-sonnet-4-5'),
   {
     ...program(
       'Copilot CLI',

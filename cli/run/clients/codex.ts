@@ -9,9 +9,9 @@ import { addressOf, baseUrls } from '../../../lib/agent-env/base-urls.ts';
 import { CODEX, clientOfWord } from '../../../lib/agent-env/clients.ts';
 import { parseUpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { programAt, withOptions } from '../../capture/started-program.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
 import { ownUpstreams } from '../../serve/environment.ts';
-import { programAt, withOptions } from '../started-program.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
 /** Contains a `codex` shim that redirects the real Codex when a shell or another program starts it. */

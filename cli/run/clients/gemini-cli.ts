@@ -4,8 +4,8 @@
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { GEMINI_CLI } from '../../../lib/agent-env/clients.ts';
+import { findAgent } from '../../capture/started-program.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
-import { findAgent } from '../started-program.ts';
 import type { ClientSetup } from './client-setup.ts';
 
 /** Contains a `gemini` shim that removes the base URL when a shell or another program starts Gemini CLI. */

@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
+import { CLIENTS } from '../../../lib/agent-env/clients.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
@@ -120,6 +121,15 @@ const MODEL_HOSTS: readonly ModelHosts[] = [
 
 const OF_OLLAMA: ModelHosts = { names: [], apis: [['ollama', '/v1']] };
 
+/** The services of known agents, which also sign users in and serve tools. They are captured only for that agent. */
+const OF_AGENTS: ModelHosts = {
+  names: CLIENTS.flatMap(({ services = {} }) => Object.values(services).flat()).map(
+    (url) => new URL(url).hostname,
+  ),
+  apis: [],
+  otherPaths: /(?<!\/(?:completions|responses|messages|embeddings))$/,
+};
+
 /** With these, undici connects directly. Unlike the sidecar's own pool, it speaks HTTP/2. */
 const DIRECT = { httpProxy: '', httpsProxy: '', noProxy: '*' };
 
@@ -215,6 +225,11 @@ export class CapturedHosts {
     this.#sources = sources;
     const origins = [...sources.upstreams.values()].map(({ origin }) => new URL(origin));
     for (const key of origins.filter(isCapturable).flatMap(keysOf)) this.#rows.set(key, undefined);
+    // Only a further address, such as `openai.1`: an upstream that the user names is governed at all its paths.
+    for (const [name, { origin }] of sources.upstreams) {
+      if (/\.\d+$/.test(name) && OF_AGENTS.names.includes(new URL(origin).hostname))
+        this.#rows.set(`${origin}:443`, OF_AGENTS);
+    }
     for (const key of keysOf(USUAL_OLLAMA)) this.#rows.set(key, OF_OLLAMA);
     for (const row of MODEL_HOSTS) for (const name of row.names) this.#rows.set(`https://${name}:443`, row);
     const secure = [...this.#rows.keys()].flatMap((key) => /^https:\/\/(.*):/.exec(key)?.[1] ?? []);

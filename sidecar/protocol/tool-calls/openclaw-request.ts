@@ -1,6 +1,6 @@
 // Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
 
-import { instructionsOf, type OutlinedBody } from '../read-request/instructions.ts';
+import { instructionsOf, type OutlinedBody } from '../instructions.ts';
 
 export type OpenClawCall = {
   /** The id of its conversation; undefined if the request does not repeat the system prompt. */

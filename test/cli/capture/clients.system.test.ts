@@ -8,7 +8,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { runWords } from '../flyball.ts';
-import { BEDROCK } from './internet.ts';
+import { BEDROCK, PUBLIC_ADDRESS } from './internet.ts';
 
 const HERE = import.meta.dirname;
 const PYTHON = [`${HERE}/../../../.venv/bin/python`, `${HERE}/agents/python-agent.py`];
@@ -187,7 +187,25 @@ it.each([
 });
 
 it('a hook that cannot load ends no program', async () => {
-  const script = `"$0" --permission -p 1; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;
-  const { out } = await run(['sh', '-c', script, process.execPath, PYTHON[0] ?? ''], {});
+  const script = `"$0" --permission "$2"; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;
+  const { out } = await run(
+    [
+      'sh',
+      '-c',
+      script,
+      process.execPath,
+      PYTHON[0] ?? '',
+      folderOf({ 'one.js': 'console.log(1)' }).pathOf('one.js'),
+    ],
+    {},
+  );
   expect(out).toBe('1\n2\nTrue\n');
+});
+
+it('hooked functions can be pickled, and raise no warning under python -bb', async () => {
+  const script = `import os, pickle, socket
+print(all(pickle.loads(pickle.dumps(each)) is each for each in (socket.getaddrinfo, socket.socket.connect, os.execv)))
+print(socket.getaddrinfo(b"other.test", b"443")[0][4][0], socket.getaddrinfo("other.test", 443)[0][4][0])`;
+  const { out } = await run([PYTHON[0] ?? '', '-bb', '-c', script], {});
+  expect(out).toBe(`True\n${PUBLIC_ADDRESS} ${PUBLIC_ADDRESS}\n`);
 });

@@ -1,5 +1,6 @@
 // `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
 
+import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -15,12 +16,22 @@ import { startInternet } from './internet.ts';
 const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}';
 const CHAT = 'https://api.openai.com/v1/chat/completions';
 
-type Run = { readonly flags?: readonly string[]; readonly limits?: readonly string[]; readonly env?: object };
+const ANY_PORTS = ['--port', '0', '--health-port', '0'];
 
-async function runAgent(steps: readonly string[], { flags = [], limits = [TOKENS], env }: Run = {}) {
+type Run = {
+  readonly launcher?: readonly string[];
+  readonly flags?: readonly string[];
+  readonly limits?: readonly string[];
+  readonly env?: object;
+};
+
+async function runAgent(
+  steps: readonly string[],
+  { launcher = [], flags = [], limits = [TOKENS], env }: Run = {},
+) {
   const internet = await startInternet();
   onTestFinished(internet.close);
-  const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
+  const agent = [...launcher, process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
   const policies = folderOf({ 'p.yaml': policyOf(limits) }).path;
   const { out, err } = await flyball(runWords(policies, ['--summary', 'json', ...flags], agent), {
     env: { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile, ...env },
@@ -111,7 +122,7 @@ it('under --forward-proxy a model host is opened, and another host stays a count
 
 /** Prints these variables of the command. */
 const print = (names: string, env: NodeJS.ProcessEnv, ...flags: string[]) =>
-  flyball(['run', '--port', '0', '--health-port', '0', ...flags, '--', '/bin/sh', '-c', `echo "${names}"`], {
+  flyball(['run', ...ANY_PORTS, ...flags, '--', '/bin/sh', '-c', `echo "${names}"`], {
     env,
   });
 
@@ -124,7 +135,7 @@ it("the user's own variables stay, the hooks go with the run, and --capture off 
   const names = '$NODE_OPTIONS $PYTHONPATH $ANTHROPIC_FOUNDRY_BASE_URL $GEMINI_API_BASE';
   const [hooked, off] = await Promise.all([print(names, env), print(names, env, '--capture', 'off')]);
   const [, folder = ''] =
-    /^--no-warnings --import=\S+ (\S+):\/app \S+\/azure-anthropic \S+\/gemini\/v1beta\n$/.exec(hooked.out) ??
+    /^--require=\S+ --no-warnings (\S+):\/app \S+\/azure-anthropic \S+\/gemini\/v1beta\n$/.exec(hooked.out) ??
     [];
   expect([folder, existsSync(folder), off.out]).toEqual([
     expect.stringContaining('/'),
@@ -140,9 +151,11 @@ it('in a shared temporary folder, the hooks are below one that only the user can
   mkdirSync(foreign);
   for (const path of [shared.path, taken.path, foreign]) chmodSync(path, 0o777);
   const [own, none] = await Promise.all(
-    [shared, taken].map(({ path }) => print('$PYTHONPATH', { TMPDIR: relative(tmpdir(), path) })),
+    [shared, taken].map(({ path }) =>
+      print('$PYTHONPATH', { TMPDIR: relative(tmpdir(), path), PYTHONPATH: undefined }),
+    ),
   );
-  const parent = dirname(own?.out ?? '');
+  const parent = dirname(dirname(own?.out ?? ''));
   expect([dirname(parent), statSync(parent).mode & 0o777]).toEqual([shared.path, 0o711]);
   expect([none?.out, none?.err]).toEqual([
     '\n',
@@ -173,10 +186,43 @@ it('a program with a compiler of its own, or an unknown extension, is still load
   expect(out).toBe('true\nfunction\nstring\n');
 });
 
-it('a Node before 18.18 gets no option that it does not know', async () => {
-  const bin = folderOf({ node: '#!/bin/sh\necho v18.17.1\n' });
-  chmodSync(bin.pathOf('node'), 0o755);
-  expect((await print('$NODE_OPTIONS', { PATH: bin.path })).out).toMatch(/^--require="\S+preload\.cjs"\n$/);
+it('a CommonJS program sees an error at its start as an exception, not as a rejection', async () => {
+  const folder = folderOf({
+    'main.js': `process.on('uncaughtException', (_, origin) => console.log(origin)); throw 1;`,
+  });
+  const { out } = await flyball(['run', ...ANY_PORTS, '--', process.execPath, folder.pathOf('main.js')]);
+  expect(out).toBe('uncaughtException\n');
+});
+
+it('a Node that starts after the run has ended still runs', async () => {
+  const NODE_OPTIONS = (await print('$NODE_OPTIONS', {})).out.trim();
+  expect(String(execFileSync(process.execPath, ['-p', '6 * 7'], { env: { NODE_OPTIONS } }))).toBe('42\n');
+});
+
+it('the hooks are restored after a sweep of the temporary directory', async () => {
+  const script = `rm -r "$TMPDIR"/*; until [ -e "\${PYTHONPATH%%:*}/sitecustomize.py" ]; do sleep 0.1; done; exec "$@"`;
+  const { calls } = await runAgent([`fetch ${CHAT}`], {
+    env: { TMPDIR: folderOf({}).path },
+    launcher: ['sh', '-c', script, 'sh'],
+  });
+  expect(calls).toEqual({ openai: 1 });
+});
+
+it('traces and sign-ins at a model host pass uncounted, also under a limit in dollars', async () => {
+  const urls = [
+    'api.openai.com/v1/traces/ingest',
+    'openrouter.ai/api/v1/auth/keys',
+    'chatgpt.com/backend-api/ps/mcp',
+  ];
+  const limits = ['{name: spend, unit: USD, budget: {limit: "1.00", period: Day}}'];
+  const { seen, calls } = await runAgent(
+    urls.map((url) => `fetch https://${url}`),
+    { limits },
+  );
+  expect([seen.filter((line) => line.startsWith('POST')), calls]).toEqual([
+    urls.map((url) => `POST ${url}`),
+    {},
+  ]);
 });
 
 it('Claude Code on a cloud without a base URL is told of --capture all, and a signed client in Node of nothing', async () => {

@@ -35,6 +35,8 @@ export const HOSTS = [
     'api.groq.com',
     'openrouter.ai',
     'chatgpt.com',
+    'dashscope.aliyuncs.com',
+    'api.cline.bot',
   ],
   ...['acme.openai.azure.com', 'acme.services.ai.azure.com', 'acme.cognitiveservices.azure.com', BEDROCK],
   ...['gateway.test', 'tools.test', 'other.test', 'impostor.openai.azure.com'],
@@ -46,7 +48,7 @@ export const PUBLIC_ADDRESS = '11.0.0.1';
 const PROXY_LOGIN = `Basic ${btoa('corp:p%ss')}`;
 
 /** Where hosts have the APIs that the mock has below /v1. */
-const AS_V1 = /^\/(?:(?:openai|anthropic|api)\/v1|backend-api\/codex)(?=\/)/;
+const AS_V1 = /^\/(?:(?:openai|anthropic|api|compatible-mode)\/v1|backend-api\/codex)(?=\/)/;
 
 const DECODERS: Readonly<Record<string, (body: Buffer) => Buffer>> = {
   gzip: gunzipSync,

@@ -74,10 +74,8 @@ it.each<[string, number, Setup]>([
   ['ca-invalid', 1, { flags: '--upstream-ca ~/p.yaml' }],
   ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem', FLYBALL_CAPTURE: 'off' } }],
   ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
-  ['client-bypasses', 0, { files: { '.codex/auth.json': '{"auth_mode": "chatgpt", "tokens": "SECRET"}' } }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
   ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
-  ['client-bypasses', 0, { files: { 'bin/gemini': '' }, env: { PATH: '~/bin' } }],
 ])('finds %s, with exit code %i, a fix and no secret: %j', async (check, code, { files, flags, env }) => {
   const end = await laptop(files).examine(flags, env);
   expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
@@ -88,7 +86,7 @@ it.each<[string, number, Setup]>([
 });
 
 it('reads the directory that it is run in', async () => {
-  const { home } = laptop({ '.env': 'export OPENAI_BASE_URL=https://SECRET.example\n' });
+  const { home } = laptop({ '.env': 'export OPENAI_BASE_URL=https://$SECRET.example\n' });
   const script = `cd '${home.path}' && exec '${FLYBALL}' doctor --port 0 --health-port 0`;
   const { out } = await flyball(['-c', script], { file: 'sh' });
   expect(out).toMatch(/^warning no-policy: .* Fix: flyball init$/m);

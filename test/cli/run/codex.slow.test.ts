@@ -66,6 +66,7 @@ function run(command: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<F
       CODEX_HOME: folder.path,
       STARTED: folder.pathOf('started'),
       OPENAI_BASE_URL: other.openaiBaseUrl,
+      FLYBALL_BASE_URLS: 'override',
       ...env,
     },
   });
@@ -82,6 +83,10 @@ describe('Codex, which reads its address from its own configuration alone', () =
     const end = await run(words());
     expect([end.code, end.out]).toEqual([0, '200 true exec say hi\n']);
     expect(own.meter.total({ path: '/v1/responses' }).calls).toBe(1);
+  });
+
+  it('is given the address by default too, because its own has no TLS and cannot be captured', async () => {
+    expect((await run(['codex', 'exec'], { FLYBALL_BASE_URLS: undefined })).out).toBe('200 true exec\n');
   });
 
   it('goes where its own arguments lead it, and the user is warned that nothing was governed', async () => {

@@ -31,12 +31,14 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('that is Gemini CLI without a sign-in runs as before, and its user gets a hint on how to have it governed', async () => {
+  it('that is Gemini CLI without a sign-in runs as before under --base-urls override, and its user gets a hint on how to have it governed', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
     const start = (): Promise<Finished> =>
-      flyball(runWords(policies(), [], [home.pathOf('gemini')]), { env: { HOME: home.pathOf('.') } });
+      flyball(runWords(policies(), ['--base-urls', 'override'], [home.pathOf('gemini')]), {
+        env: { HOME: home.pathOf('.') },
+      });
     const before = await start();
     mkdirSync(home.pathOf('.gemini'));
     const settings = '{"security": {"auth": {"selectedType": "gemini-api-key"}}}';
@@ -65,7 +67,10 @@ describe('the command', () => {
     const home = createFolder({ gemini, npx: '#!/bin/sh\nexec gemini\n' });
     for (const program of ['gemini', 'npx']) chmodSync(home.pathOf(program), 0o755);
     const env = { HOME: home.path, PATH: `${home.path}:${process.env.PATH}` };
-    const end = await flyball(runWords(policies(), [], [...command.split(' '), ...script]), { env });
+    const end = await flyball(
+      runWords(policies(), ['--base-urls', 'override'], [...command.split(' '), ...script]),
+      { env },
+    );
     home.remove();
     expect(end.out).toEqual(out);
     expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);

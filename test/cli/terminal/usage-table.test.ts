@@ -17,6 +17,13 @@ const ROW = {
 } as const;
 
 describe('the usage table', () => {
+  it('marks the dollars of a subscription as a list-price equivalent', () => {
+    expect(renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt' }])).toContain(
+      '$0.421 at chatgpt is a list-price equivalent',
+    );
+    expect(renderUsageTable([ROW])).not.toContain('list-price');
+  });
+
   it('has a column for every figure, words to the left and numbers to the right', () => {
     expect(renderUsageTable([ROW])).toBe(
       [

@@ -1,10 +1,11 @@
-// The annotation flyball.dev/capture.
+// The annotations flyball.dev/capture and flyball.dev/base-urls.
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { hookVariables, POD_HOOK_FOLDER } from '../../../lib/agent-env/capture-variables.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
 
@@ -80,9 +81,10 @@ it.each<[string, Partial<Container>]>([
   }
 });
 
-it('Node starts, and imports the hook, if envFrom has no NODE_OPTIONS', () => {
+it('Node starts, and loads the hook, if envFrom has no NODE_OPTIONS', () => {
   const { agent } = inject(podOf('hooks', { envFrom: [{ secretRef: { name: 'keys' } }] }));
-  const NODE_OPTIONS = agent?.env.NODE_OPTIONS?.replace(/,\S+/, ',process.title=`hooked`');
+  const { path } = folderOf({ 'preload.cjs': 'process.title = "hooked"' });
+  const NODE_OPTIONS = agent?.env.NODE_OPTIONS?.replace(POD_HOOK_FOLDER, path);
   const printed = execFileSync(process.execPath, ['-p', 'process.title'], { env: { NODE_OPTIONS } });
   expect(String(printed)).toBe('hooked\n');
 });
@@ -142,4 +144,58 @@ it("the sidecar gets a container's keys for AWS, to sign an edited call to Bedro
   const env = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'].map((name) => ({ name, value: 'key' }));
   expect(inject(podOf('hooks', { env })).sidecar?.env).toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
   expect(inject(podOf('off', { env })).sidecar?.env).not.toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
+});
+
+it('under all Java gets the proxy and a trust store, and keeps its own options', () => {
+  const { agent } = inject(podOf('all', { env: [{ name: 'JDK_JAVA_OPTIONS', value: '-Xmx1g' }] }));
+  expect(agent?.env.JDK_JAVA_OPTIONS).toMatch(
+    /^-Xmx1g -Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=15583 .*pod\/java.jks/,
+  );
+});
+
+it('a Java with its own trust store is left alone, and the status says so', () => {
+  const { agent, annotations } = inject(podOf('all', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }));
+  expect(agent?.env).not.toHaveProperty('JDK_JAVA_OPTIONS');
+  expect(annotations?.[UNGOVERNED]).toContain('calls of Java are not captured');
+});
+
+function keeping(container: Partial<Container> = {}, annotations = {}): Pod {
+  return {
+    ...podOf('', container),
+    metadata: { annotations: { 'flyball.dev/base-urls': 'keep', ...annotations } },
+  };
+}
+
+it('base-urls: keep captures all, and sets no base URL', () => {
+  const env = [{ name: 'ANTHROPIC_BASE_URL', value: 'https://gateway.example' }];
+  const { agent, sidecar, warnings } = inject(keeping({ env, command: ['codex'] }));
+  expect(Object.entries(agent?.env ?? {}).filter(([name]) => /BASE/.test(name))).toEqual([
+    Object.values(env[0] ?? {}),
+  ]);
+  expect(agent?.env).toMatchObject({
+    HTTPS_PROXY: 'http://127.0.0.1:15583',
+    FLYBALL_URL: expect.any(String),
+  });
+  expect(sidecar?.env).toMatchObject({
+    FLYBALL_POD_CAPTURE: 'all',
+    FLYBALL_1_ANTHROPIC_BASE_URL: env[0]?.value,
+  });
+  expect(warnings).toEqual([]);
+});
+
+it.each<[string, Partial<Container>, object]>([
+  ['a named upstream', {}, { 'flyball.dev/upstreams': 'openai=https://gateway.example/v1' }],
+  ['an address without TLS', { env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }] }, {}],
+  ['a container that cannot get the proxy', { env: [CA_IN_IMAGE] }, {}],
+])('base-urls: keep still sets the base URL for %s', (_, container, annotations) => {
+  expect(inject(keeping(container, annotations)).agent?.env.OPENAI_BASE_URL).toMatch(
+    /^http:\/\/127.0.0.1:15580\//,
+  );
+});
+
+it('base-urls: keep is rejected without capture', () => {
+  expect(injectSidecar(keeping({}, { 'flyball.dev/capture': 'off' }), PLACE, injectionSettings())).toEqual({
+    kind: 'refused',
+    problem: expect.stringContaining('keep cannot be combined with flyball.dev/capture: off'),
+  });
 });

@@ -1,7 +1,7 @@
 // One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
 
 import { existsSync } from 'node:fs';
-import { findAgent } from '../../../cli/run/started-program.ts';
+import { findAgent } from '../../../cli/capture/started-program.ts';
 import { toUsd } from '../../../core/call/usd.ts';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
 import type { CaptureSituation } from '../../../scripts/reference/clients.ts';

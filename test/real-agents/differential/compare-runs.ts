@@ -4,11 +4,11 @@ import { rmSync } from 'node:fs';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { removalsOf, startWorld, victimsOf } from '../capture/trial.ts';
+import type { ComparedProgram } from '../packages.ts';
 import { runClient, runInHome } from '../run-client.ts';
 import { ANSWER } from '../trial.ts';
 import { explain, findDifferences, withoutNoise } from './differences.ts';
 import { type Observation, toObservation } from './observation.ts';
-import type { ComparedProgram } from './programs.ts';
 
 const POLICY = policyOf(
   [

@@ -3,17 +3,13 @@
 import { join } from 'node:path';
 import {
   CAPTURED_PACKAGES,
-  type CapturedPackage,
+  type ComparedProgram,
   FOLDER,
   PACKAGES,
   readNpmVersions,
   TOOL_PACKAGES,
 } from '../packages.ts';
 import { CALL_IN_JAVASCRIPT, QUICK_TOOLCHAINS } from './toolchains.ts';
-
-/** `flags` are for `flyball run`. */
-export type ComparedProgram = Omit<CapturedPackage, 'removals'> &
-  Partial<Pick<CapturedPackage, 'removals'>> & { readonly flags?: readonly string[] };
 
 /** The packages that no captured row runs, each once. */
 const LIBRARIES = [
@@ -27,7 +23,7 @@ const NEXT: ComparedProgram = {
   command: [
     'sh',
     '-c',
-    `ln -s ${join(FOLDER, 'node_modules')} . && next build --webpack >/dev/null && grep -o 'flow gate speed' .next/server/pages/index.html && rm -r .next`,
+    `ln -s ${join(FOLDER, 'node_modules')} . && next build --webpack >/dev/null && grep -o 'flow gate speed' .next/server/pages/index.html && rm -r .next; rm node_modules`,
   ],
   // The page is rendered in a worker, which must load the project's preload too.
   env: { NODE_OPTIONS: '--import ./monitor.mjs', NEXT_TELEMETRY_DISABLED: '1' },

@@ -1,8 +1,7 @@
 // The toolchains of the differential test that install quickly, each with a project that once behaved differently.
 
 import { join, resolve } from 'node:path';
-import { readNpmVersions, readPythonVersions } from '../packages.ts';
-import type { ComparedProgram } from './programs.ts';
+import { type ComparedProgram, readNpmVersions, readPythonVersions } from '../packages.ts';
 
 /** Where the Makefile installs them. */
 const FOLDER = resolve('.cache/toolchains');

@@ -9,7 +9,7 @@ const SMALL = '{name: small, unit: TotalTokens, reserve: Strict, rates: [{limit:
 
 type Denial = { readonly status: number; readonly headers: Headers; readonly error: Record<string, unknown> };
 
-async function denied(limit: string, path: string, client: string): Promise<Denial> {
+async function denied(limit: string, path: string, client: string, content = 'hello'): Promise<Denial> {
   const governed: Governed = await startGoverned({ policies: policyOf([limit]) });
   const ask = (): Promise<Response> =>
     fetch(`${governed.url}${path}`, {
@@ -19,7 +19,7 @@ async function denied(limit: string, path: string, client: string): Promise<Deni
         model: 'm',
         max_tokens: 50,
         input: 'hello',
-        messages: [{ role: 'user', content: 'hello' }],
+        messages: [{ role: 'user', content }],
       }),
     });
   await (await ask()).text();
@@ -54,6 +54,15 @@ describe('a denial that a client would show without our text', () => {
     const { status, headers, error } = await denied(HOURLY, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'rate_limit_error']);
     expect(headers.get('anthropic-ratelimit-unified-status')).toBe('rejected');
+  });
+
+  it('stops Hermes, which only its instructions tell from other programs in Python', async () => {
+    const statusFor = async (content: string) =>
+      (await denied(HOURLY, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', content)).status;
+    expect([
+      await statusFor('You run on Hermes Agent (by Nous Research).'),
+      await statusFor('hello'),
+    ]).toEqual([422, 429]);
   });
 
   it('stops opencode, which would sleep until the call fits', async () => {

@@ -71,7 +71,7 @@ it("every user can read the hooks, and only the sidecar's user its key", async (
   const { start, hookFolder, read, saved } = createPod();
   await start();
   const files = readdirSync(hookFolder).sort();
-  expect(files).toEqual(['capture.json', 'commonjs-entry.cjs', 'preload.cjs', 'sitecustomize.py']);
+  expect(files).toEqual(['capture.json', 'flyball_capture.py', 'preload.cjs', 'sitecustomize.py']);
   expect(files.map((name) => statSync(join(hookFolder, name)).mode & 0o777)).toEqual(files.map(() => 0o644));
   expect(files.map(read).join()).not.toContain('PRIVATE KEY');
   expect(statSync(saved).mode & 0o777).toBe(0o600);

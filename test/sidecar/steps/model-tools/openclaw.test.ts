@@ -59,6 +59,23 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
     expect(text).not.toContain('insufficient_quota');
     expect((await post(governed, form, {}, { 'user-agent': 'node' })).text).not.toContain('Usage limit');
   });
+
+  it.each([
+    ['budget: {limit: 1, period: Day}', /^Usage limit: .* long-long.* It fits again in \d+ s/],
+    ['rates: [{limit: 0, window: 1h}]', /^Usage limit: .* not allowed by long-long.* Do not repeat it/],
+  ])('a denial under %s with a long name is short enough for OpenClaw to show', async (rule, pattern) => {
+    const name = 'long-'.repeat(12).concat('x');
+    const policies = policyOf([`{name: ${name}, unit: Requests, ${rule}}`]).replace(
+      'name: test',
+      `name: ${name}.${name}.test`,
+    );
+    const governed = await start({ policies });
+    await ask(governed, 'a');
+    const { status, text } = await ask(governed, 'a');
+    const { message } = JSON.parse(text).error;
+    expect([status, message]).toEqual([429, expect.stringMatching(pattern)]);
+    expect(message.length).toBeLessThanOrEqual(270);
+  });
 });
 
 describe('a wrapped call', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { programAt, withOptions } from '../../../cli/run/started-program.ts';
+import { programAt, withOptions } from '../../../cli/capture/started-program.ts';
 
 it.each([
   ['/usr/bin/codex exec', '/usr/bin/codex'],

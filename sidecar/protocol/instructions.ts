@@ -1,6 +1,6 @@
 // Finds the instructions in the body of a model call. They show which agent calls if its headers are those of a library.
 
-import { CLIENTS, type Client } from '../../../lib/agent-env/clients.ts';
+import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 
 /** For `itemBounds`, see `RequestFacts`. */
 export type OutlinedBody = { readonly body: Buffer | undefined; readonly itemBounds?: readonly number[] };

@@ -1,0 +1,87 @@
+// Which capture `flyball run` picks for a command.
+
+import { chmodSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { type CaptureChoices, planCapture } from '../../../cli/capture/capture-plan.ts';
+import { folderOf } from '../../temporary-folder.ts';
+
+const PROGRAMS = {
+  'from-pip': '#!/opt/venv/bin/python3\n',
+  'from-pipx': '#!/opt/venv/bin/python -E\n',
+  'long-path': `#!/bin/sh\n'''exec' "/opt/my venv/bin/python" -E "$0" "$@"\n`,
+  'on-bun': '#!/usr/bin/env bun\n',
+  'in-shell': '#!/bin/bash\n',
+  // Go has this string on Linux, and lacks it on macOS.
+  'go-on-linux': `\x7fELF\0${'x'.repeat(2 ** 20 - 10)}SSL_CERT_FILE`,
+  'built-in-roots': '\x7fELF\0',
+  itself: '#!/usr/bin/env itself\n',
+};
+
+function plan(line: string, choices: Partial<CaptureChoices> = {}, env = {}) {
+  const bin = folderOf(PROGRAMS);
+  for (const name of Object.keys(PROGRAMS)) chmodSync(bin.pathOf(name), 0o755);
+  const usual = { capture: undefined, baseUrls: undefined, hasUrlInFile: false, canProxy: true };
+  const { mode, keepsBaseUrls } = planCapture(
+    line.split(' '),
+    { PATH: bin.path, ...env },
+    { ...usual, ...choices },
+  );
+  return keepsBaseUrls ? `${mode}, keep` : mode;
+}
+
+it.each([
+  'claude -p hello',
+  '/opt/bin/codex',
+  'npx -y @google/gemini-cli@latest',
+  'env A=1 timeout -k 5 10m hermes',
+  'uvx --from aider-chat aider',
+  'python3 -m aider',
+])('the known agent of `%s` keeps its addresses', (line) => {
+  expect(plan(line)).toBe('all, keep');
+});
+
+it.each([
+  'from-pipx',
+  'long-path',
+  'python3 -W ignore -uI agent.py',
+  'env PYTHONPATH=src from-pip',
+  'node --permission agent.js',
+  'env NODE_OPTIONS=--no-warnings node agent.js',
+  'on-bun',
+  'deno run agent.ts',
+  './mvnw exec:java',
+  'go-on-linux',
+])('`%s` cannot load the hooks, and gets the proxy', (line) => {
+  expect(plan(line)).toBe('all');
+});
+
+it.each([
+  'from-pip',
+  'python3 agent.py -E',
+  'python3 -m agent -I',
+  'node agent.js --backend codex',
+  'npm install @openai/codex',
+  'sh -c claude',
+  'in-shell',
+  'built-in-roots',
+  'itself',
+  'missing',
+])('`%s` gets only the hooks', (line) => {
+  expect(plan(line)).toBe('hooks');
+});
+
+it.each<[string, Partial<CaptureChoices>, object, string]>([
+  ['claude', { baseUrls: 'override' }, {}, 'hooks'],
+  ['claude', { capture: 'hooks' }, {}, 'hooks'],
+  ['claude', { capture: 'off' }, {}, 'off'],
+  ['claude', { capture: 'all' }, {}, 'all, keep'],
+  ['claude', { canProxy: false }, {}, 'hooks'],
+  ['claude', {}, { HTTPS_PROXY: 'socks5h://proxy' }, 'hooks'],
+  ['from-pip', { baseUrls: 'keep' }, {}, 'all, keep'],
+  ['from-pip', { baseUrls: 'keep', capture: 'hooks' }, {}, 'hooks, keep'],
+  ['go-on-linux', { capture: 'hooks' }, {}, 'hooks'],
+  ['in-shell', { hasUrlInFile: true }, {}, 'all'],
+  ['npm start', {}, { npm_config_node_options: '--no-warnings' }, 'all'],
+])('`%s` with %j and %j gets %s', (line, choices, env, expected) => {
+  expect(plan(line, choices, env)).toBe(expected);
+});

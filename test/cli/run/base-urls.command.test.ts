@@ -1,0 +1,94 @@
+// Where the calls and keys of a command go. The sidecar and the command reach all hosts through a mock proxy.
+
+import { chmodSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { folderOf } from '../../temporary-folder.ts';
+import { startInternet } from '../capture/internet.ts';
+import { FLYBALL, flyball } from '../flyball.ts';
+
+const GATEWAY = 'ANTHROPIC_BASE_URL=https://gateway.test\n';
+
+/** Calls the base URL in its environment or else the usual one, after it has loaded the file in its argument. */
+const AGENT = `#!${process.execPath}
+if (process.argv[2]) process.loadEnvFile(process.argv[2]);
+const base = process.env.ANTHROPIC_BASE_URL ?? 'https://api.anthropic.com';
+const body = '{"model":"claude-sonnet-4-5","max_tokens":3,"messages":[{"role":"user","content":"hello"}]}';
+console.log(Object.keys(process.env).filter((name) => /_BASE(_URL)?$/.test(name)).sort().join());
+fetch(base + '/v1/messages', { method: 'POST', headers: { 'content-type': 'application/json', 'x-api-key': 'key' }, body });`;
+
+const ALL_SET = 'ANTHROPIC_BASE_URL,GEMINI_API_BASE,GOOGLE_GEMINI_BASE_URL,OPENAI_API_BASE,OPENAI_BASE_URL';
+
+/** Runs `flyball run WORDS` in a folder with these files, and with the agent as `./agent` and `./claude`. */
+async function run(words: string, files: Record<string, string> = {}, env = {}) {
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const home = folderOf({ agent: AGENT, claude: AGENT, ...files });
+  for (const name of ['agent', 'claude']) chmodSync(home.pathOf(name), 0o755);
+  const script = `cd '${home.path}' && exec '${FLYBALL}' run --port 0 --health-port 0 --state none ${words}`;
+  const { out, err, code } = await flyball(['-c', script], {
+    file: 'sh',
+    env: { HOME: home.path, HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile, ...env },
+  });
+  const hosts = internet.requests.map(({ url }) => url.split('/')[0]);
+  return { code, err, variables: out.trim(), hosts, isCounted: /anthropic +claude-sonnet-4-5 +1 /.test(err) };
+}
+
+it('a known agent gets no base URL, and its call is counted', async () => {
+  expect(await run('-- ./claude')).toMatchObject({
+    variables: '',
+    hosts: ['api.anthropic.com'],
+    isCounted: true,
+  });
+});
+
+it('any other command gets the base URLs', async () => {
+  expect(await run('-- ./agent')).toMatchObject({ variables: ALL_SET, isCounted: true });
+});
+
+it('a known agent gets the base URL of a provider that is named, or that NO_PROXY exempts', async () => {
+  const ended = await run(
+    '--upstream anthropic=https://gateway.test -- ./claude',
+    {},
+    { NO_PROXY: '.openai.com' },
+  );
+  expect(ended).toMatchObject({
+    variables: 'ANTHROPIC_BASE_URL,OPENAI_API_BASE,OPENAI_BASE_URL',
+    hosts: ['gateway.test'],
+  });
+});
+
+it('the key of an agent that reads .env goes to the gateway there, and is counted', async () => {
+  expect(await run('-- ./agent .env', { '.env': GATEWAY })).toMatchObject({
+    hosts: ['gateway.test'],
+    isCounted: true,
+  });
+});
+
+it('the key of an agent that does not read .env never goes to the gateway there', async () => {
+  expect(await run('-- ./agent', { '.env': GATEWAY })).toMatchObject({
+    hosts: ['api.anthropic.com'],
+    isCounted: true,
+  });
+});
+
+it('an address in a file that cannot be captured is named, without its secret', async () => {
+  const files = { 'prod.env': 'export OPENAI_API_BASE="https://me:SECRET@gateway.test"\r\n' };
+  const { variables, err } = await run('-- ./agent "" --env-file prod.env', files);
+  expect(variables).not.toContain('OPENAI');
+  expect(err).toMatch(/OPENAI_API_BASE in prod.env.* not governed/);
+  expect(err).not.toContain('SECRET');
+});
+
+it('--base-urls keep is rejected without capture', async () => {
+  expect(await run('--base-urls keep --capture off -- ./agent')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('keep cannot be combined with --capture off'),
+  });
+});
+
+it('a command that cannot start gets one line, and the exit code of a shell', async () => {
+  expect(await run('--summary none -- ./agent/below')).toMatchObject({
+    code: 126,
+    err: 'flyball run: ./agent/below: cannot be started (ENOTDIR): not a directory\n',
+  });
+});

@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest';
+import { folderOf } from '../../temporary-folder.ts';
+import { explain, findDifferences, withoutNoise } from './differences.ts';
+import { toObservation } from './observation.ts';
+
+function observe({ host = 'a.test', body = {}, out = '', headers = {} }) {
+  const request = {
+    method: 'POST',
+    url: `${host}/v1/messages`,
+    headers,
+    body: Buffer.from(JSON.stringify(body)),
+  };
+  return toObservation({ exitCode: 0, out, err: '', text: out }, folderOf({}).path, [request], []);
+}
+
+it('a request to another host is not explained', () => {
+  const differences = findDifferences(observe({}), observe({ host: 'b.test' }));
+  expect(differences.map((each) => [each.text, explain(each)])).toEqual([
+    ['POST a.test/v1/messages: -received', undefined],
+    ['POST b.test/v1/messages: +received', undefined],
+  ]);
+});
+
+it('a field or line that also varies without Flyball hides no other', () => {
+  const run = (nonce: string, beta: string) =>
+    observe({ body: { nonce, beta }, out: `id ${nonce}1\n${beta}` });
+  const noise = findDifferences(run('x', 'on'), run('y', 'on'));
+  expect(
+    withoutNoise(findDifferences(run('x', 'on'), run('z', 'off')), noise).map(({ text }) => text),
+  ).toEqual([
+    'stdout: -on',
+    'stdout: +off',
+    'POST a.test/v1/messages body.beta: -on',
+    'POST a.test/v1/messages body.beta: +off',
+  ]);
+});

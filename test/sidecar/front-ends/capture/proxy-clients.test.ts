@@ -1,0 +1,63 @@
+// Clients that use the capture port as their proxy in unusual ways. Hosts are behind a mock proxy.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { connect } from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
+import { createClock } from '../../../../lib/runtime/clock.ts';
+import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
+import { openCapture } from '../../../../sidecar/front-ends/capture/open-capture.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { startInternet } from '../../../cli/capture/internet.ts';
+import { defaultSettings } from '../../defaults.ts';
+
+async function start() {
+  const internet = await startInternet();
+  const warnings: string[] = [];
+  const log = { warn: (message: string) => warnings.push(message) };
+  const table = openUpstreams(
+    { ...defaultSettings(), upstreamCa: internet.caFile },
+    PROVIDERS,
+    new Map(),
+    log,
+  );
+  const options = { ...table.options, proxy: { httpProxy: '', httpsProxy: internet.proxyUrl, noProxy: '' } };
+  const captured = await openCapture(
+    { mode: 'all', certify: async (names) => createCertificates(names, Date.now()) },
+    {
+      table: { ...table, options },
+      proxy: { accept: () => undefined },
+      ownProxy: undefined,
+      clock: createClock(),
+      log,
+    },
+  );
+  onTestFinished(() => captured.close().then(internet.close));
+  const send = (method: string, path: string, headers = {}) =>
+    request({ host: '127.0.0.1', port: captured.port, method, path, headers, agent: false }).end();
+  return { send, warnings, ca: [captured.ca, readFileSync(internet.caFile, 'utf8')] };
+}
+
+it.each([
+  ['generativelanguage.googleapis.com', ['grpc-exp', 'h2'], false],
+  ['generativelanguage.googleapis.com', ['h2', 'http/1.1'], true],
+  ['generativelanguage.googleapis.com', [], true],
+  ['api.openai.com', ['h2'], true],
+])('a tunnel to %s that offers %j is opened: %s', async (servername, ALPNProtocols, isOpened) => {
+  const { send, ca, warnings } = await start();
+  const [, socket] = await once(send('CONNECT', `${servername}:443`), 'connect');
+  const secure = connect({ socket, servername, ALPNProtocols, ca });
+  onTestFinished(() => void secure.destroy());
+  await once(secure, 'secureConnect');
+  expect(secure.getPeerCertificate().issuer.CN?.includes('Flyball')).toBe(isOpened);
+  expect(warnings.filter((warning) => warning.includes('gRPC'))).toHaveLength(isOpened ? 0 : 1);
+});
+
+it('a plain request for an https URL, as axios sends it, reaches its host over TLS', async () => {
+  const { send } = await start();
+  const [response] = await once(send('GET', 'https://other.test/a?b=$&', { host: 'other.test' }), 'response');
+  expect(await text(response)).toBe('echo /a?b=$&');
+});
