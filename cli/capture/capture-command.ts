@@ -20,7 +20,7 @@ import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import type { Terminal } from '../command/command.ts';
 import type { CapturePlan } from './capture-plan.ts';
 import { findSystemRoots, hasSocksProxy, proxyOf } from './capture-setting.ts';
-import { findNpmNodeOptions } from './command-runtime.ts';
+import { findNpmNodeOptions, type Runtime } from './command-runtime.ts';
 import { openHookFolder } from './temporary-hook-folder.ts';
 
 export type CommandCapture = {
@@ -41,6 +41,11 @@ const NOTES = {
   hooks: 'calls of Node and Python to model hosts and named upstreams are captured (--capture off ends that)',
   all: 'calls to model hosts and named upstreams are captured, and other HTTPS is tunnelled',
 } as const;
+
+const UNHOOKED: Partial<Record<Runtime, string>> = {
+  'unhooked-python': 'Python is started with -E or -I, as pipx does, or with another PYTHONPATH',
+  'unhooked-node': 'Node is started with --permission, or with other NODE_OPTIONS',
+};
 
 const NO_CAPTURE: CommandCapture = {
   mode: 'off',
@@ -73,7 +78,7 @@ export function captureCommand(
         ...toHookVariables(plan, env, path),
         ...(mode === 'all' && toProxyVariables(plan, env, path, captured.port)),
       },
-      note: `flyball: ${NOTES[mode]}\n`,
+      note: `flyball: ${NOTES[mode]}\n${describeUnhooked(plan)}`,
       warnings: mode === 'all' ? findProxyGaps(plan, env, captured) : findHookGaps(env),
       reaches: (url) => isReached(url, plan, env, captured),
       remove,
@@ -81,6 +86,13 @@ export function captureCommand(
   } catch (error) {
     return { ...NO_CAPTURE, warnings: [describeUnwritable(error)] };
   }
+}
+
+function describeUnhooked({ runtime }: CapturePlan): string {
+  const cause = UNHOOKED[runtime];
+  return cause === undefined
+    ? ''
+    : `flyball: ${cause}, so the hooks may not load: only HTTPS is captured, through the proxy of --capture all\n`;
 }
 
 function describeUnwritable(error: unknown): string {

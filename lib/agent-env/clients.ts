@@ -192,6 +192,12 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Copilot CLI',
     commands: ['copilot', '@github/copilot'],
+    instructions: {
+      userAgent: /^(?:OpenAI|Anthropic)\/JS|copilot/i,
+      text: Buffer.from('You are the GitHub Copilot CLI'),
+    },
+    // After a 403 it says that authentication failed, and drops the text.
+    denials: { FORBIDDEN: { status: 400 } },
     baseUrlVariables: { COPILOT_PROVIDER_BASE_URL: 'openai' },
     services: { openai: COPILOT_HOSTS, anthropic: COPILOT_HOSTS },
     lead: 'Copilot CLI reads no base URL variable of an SDK: capture its calls with the mode all',

@@ -279,7 +279,8 @@ export const PROVIDERS: readonly Provider[] = [
     isSubscription: true,
     isVersionInBaseUrl: false,
     version: '',
-    freePosts: [],
+    // The subscription includes web search.
+    freePosts: routePatterns('/alpha/search'),
     sessionNames: [...SESSION_HEADERS, IN_BODY, MCP],
     keyHeaders: ['authorization'],
     ...STAINLESS,

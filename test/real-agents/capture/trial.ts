@@ -1,7 +1,7 @@
 // One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
 
 import { existsSync } from 'node:fs';
-import { findAgent } from '../../../cli/capture/started-program.ts';
+import { planCapture } from '../../../cli/capture/capture-plan.ts';
 import { toUsd } from '../../../core/call/usd.ts';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
 import type { CaptureSituation } from '../../../scripts/reference/clients.ts';
@@ -78,17 +78,16 @@ async function runIn(
   home: Folder,
   surroundings: Surroundings,
 ): Promise<{ readonly run: ClientRun; readonly earlier?: readonly UsageRow[] }> {
-  const runUnder = (policy: string, words = command, flags: readonly string[] = []) => {
+  const runUnder = (policy: string, words = command, more: readonly string[] = []) => {
     home.write('policy.yaml', policy);
-    return runClient(words, home, surroundings, flags);
+    return runClient(words, home, surroundings, more);
   };
   // The shell that primes the limit hides the client, so the flags select what the client would get by default.
+  const choices = { capture: undefined, baseUrls: undefined, hasUrlInFile: false, canProxy: true };
+  const { mode, keepsBaseUrls } = planCapture(command, process.env, choices);
+  const flags = ['--capture', mode, '--base-urls', keepsBaseUrls ? 'keep' : 'override'];
   const runPrimed = async (limit: string) => ({
-    run: await runUnder(
-      policyOf([limit]),
-      primed(command),
-      findAgent(command) ? ['--base-urls', 'keep'] : [],
-    ),
+    run: await runUnder(policyOf([limit]), primed(command), flags),
   });
   switch (situation) {
     case 'allowed':

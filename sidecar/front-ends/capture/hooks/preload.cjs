@@ -83,7 +83,12 @@ const connectTls = tls.connect;
 function connectSecurely(...args) {
   const [options, listener] = toOptions(args);
   if (!endsAtSidecar(options)) return connectTls.apply(this, args);
-  return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
+  const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
+  if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
+  // The sidecar passes a tunnel with gRPC on unopened, so the host's own certificate must be trusted too.
+  const secureContext = options.secureContext || tls.createSecureContext(options);
+  secureContext.context.addCACert(ca);
+  return connectTls.call(this, { ...options, secureContext }, listener);
 }
 
 /** The NODE_OPTIONS of this process's `--env-file`s, of which the last wins. */

@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -25,6 +26,10 @@ func main() {
 	}
 	for {
 		completion, err := client.Chat.Completions.New(context.Background(), params)
+		// The SDK's error prints only the status.
+		if denial := (*openai.Error)(nil); errors.As(err, &denial) {
+			log.Fatal(denial.Message)
+		}
 		if err != nil {
 			log.Fatal(err)
 		}
