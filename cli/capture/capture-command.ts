@@ -11,11 +11,10 @@ import {
   trustVariables,
   tunnelVariables,
 } from '../../lib/agent-env/capture-variables.ts';
-import { withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
+import { isInNoProxy, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
 import { HOOK_SOURCES, writeHookFolder } from '../../sidecar/front-ends/capture/hook-folder.ts';
 import { hostOf, portOf } from '../../sidecar/front-ends/forward-proxy/destination.ts';
-import { isExempt } from '../../sidecar/front-ends/forward-proxy/next-hop.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import type { Terminal } from '../command/command.ts';
 import type { CapturePlan } from './capture-plan.ts';
@@ -28,8 +27,8 @@ export type CommandCapture = {
   readonly mode: CapturePlan['mode'];
   /** What to add to the command's environment. */
   readonly variables: NodeJS.ProcessEnv;
-  /** A whole line, or ''. */
-  readonly note: string;
+  /** Each is one sentence. */
+  readonly notes: readonly string[];
   readonly warnings: readonly string[];
   /** Whether the command's calls to this base URL are captured. */
   reaches(url: URL): boolean;
@@ -38,11 +37,12 @@ export type CommandCapture = {
 };
 
 const NOTES = {
-  hooks: 'calls of Node and Python to model hosts and named upstreams are captured (--capture off ends that)',
+  hooks:
+    'calls of Node and Python to model hosts and named upstreams are captured (disable with --capture off)',
   all: 'calls to model hosts and named upstreams are captured, and other HTTPS is tunnelled',
 } as const;
 
-const UNHOOKED: Partial<Record<Runtime, string>> = {
+const WHY_UNHOOKED: Partial<Record<Runtime, string>> = {
   'unhooked-python': 'Python is started with -E or -I, as pipx does, or with another PYTHONPATH',
   'unhooked-node': 'Node is started with --permission, or with other NODE_OPTIONS',
 };
@@ -50,7 +50,7 @@ const UNHOOKED: Partial<Record<Runtime, string>> = {
 const NO_CAPTURE: CommandCapture = {
   mode: 'off',
   variables: {},
-  note: '',
+  notes: [],
   warnings: [],
   reaches: () => false,
   remove: () => undefined,
@@ -78,8 +78,8 @@ export function captureCommand(
         ...toHookVariables(plan, env, path),
         ...(mode === 'all' && toProxyVariables(plan, env, path, captured.port)),
       },
-      note: `flyball: ${NOTES[mode]}\n${describeUnhooked(plan)}`,
-      warnings: mode === 'all' ? findProxyGaps(plan, env, captured) : findHookGaps(env),
+      notes: [NOTES[mode], ...describePlan(plan, mode)],
+      warnings: mode === 'all' ? findProxyGaps(plan, env, captured) : findHookGaps(plan, env),
       reaches: (url) => isReached(url, plan, env, captured),
       remove,
     };
@@ -88,11 +88,17 @@ export function captureCommand(
   }
 }
 
-function describeUnhooked({ runtime }: CapturePlan): string {
-  const cause = UNHOOKED[runtime];
-  return cause === undefined
-    ? ''
-    : `flyball: ${cause}, so the hooks may not load: only HTTPS is captured, through the proxy of --capture all\n`;
+function describePlan(
+  { runtime, agent, keepsBaseUrls }: CapturePlan,
+  mode: Captured['mode'],
+): readonly string[] {
+  const cause = mode === 'all' ? WHY_UNHOOKED[runtime] : undefined;
+  return [
+    ...(agent && keepsBaseUrls
+      ? [`${agent.commands[0]} is a known agent, and keeps its base URLs (disable with --base-urls override)`]
+      : []),
+    ...(cause === undefined ? [] : [`${cause}, so the hooks may not load, and only its HTTPS is captured`]),
+  ];
 }
 
 function describeUnwritable(error: unknown): string {
@@ -103,22 +109,30 @@ function describeUnwritable(error: unknown): string {
 /** The hooks reach every captured address. The proxy reaches those with TLS that NO_PROXY does not exempt. */
 function isReached(
   url: URL,
-  { runtime, agent }: CapturePlan,
+  { runtime, agent, java }: CapturePlan,
   env: NodeJS.ProcessEnv,
   { mode, addresses }: Captured,
 ): boolean {
-  const destination = { host: hostOf(url), port: portOf(url) };
-  const hosts = [destination.host, destination.host.replace(/^[^.]+/, '*')];
-  if (!hosts.some((host) => addresses.includes(`${host}:${destination.port}`))) return false;
+  const [host, port] = [hostOf(url), portOf(url)];
+  if (![host, host.replace(/^[^.]+/, '*')].some((name) => addresses.includes(`${name}:${port}`)))
+    return false;
   // The npm packages of native agents start with a script in Node.
   if (runtime === 'hooked' && agent === undefined) return true;
-  return mode === 'all' && url.protocol === 'https:' && !isExempt(destination, directHosts(env).no_proxy);
+  if (runtime === 'java' && java?.kind !== 'found') return false;
+  return mode === 'all' && url.protocol === 'https:' && !isInNoProxy(host, port, directHosts(env).no_proxy);
 }
 
-function findHookGaps(env: NodeJS.ProcessEnv): readonly string[] {
-  return /^(?!http:)\w+:\/\//i.test(proxyOf(env))
-    ? ['calls through your proxy are not captured, because its URL does not begin with http://']
-    : [];
+function findHookGaps({ runtime, proxyProblem }: CapturePlan, env: NodeJS.ProcessEnv): readonly string[] {
+  if (/^(?!http:)\w+:\/\//i.test(proxyOf(env)))
+    return ['calls through your proxy are not captured, because its URL does not begin with http://'];
+  if (proxyProblem !== undefined)
+    return [
+      `only base URLs and hooks govern this command, because ${proxyProblem}: see docs/guides/agents-and-providers.md#capture`,
+    ];
+  const cause = WHY_UNHOOKED[runtime];
+  return cause === undefined
+    ? []
+    : [`${cause}, so calls that ignore the base URLs are not captured: give --capture all`];
 }
 
 function findProxyGaps(
@@ -126,14 +140,12 @@ function findProxyGaps(
   env: NodeJS.ProcessEnv,
   { names }: Captured,
 ): readonly string[] {
-  const entries = (env.no_proxy ?? env.NO_PROXY ?? '').toLowerCase().split(/[,\s]+/);
-  const exempt = entries.find((entry) => {
-    const domain = entry.replace(/^\*?\./, '');
-    return names.some((name) => name === domain || name.endsWith(`.${domain}`));
-  });
+  const exempt = names.find((host) => isInNoProxy(host, 443, directHosts(env).no_proxy));
   return [
     ...(exempt
-      ? [`NO_PROXY has ${exempt}, so native programs call that model host past Flyball: remove it`]
+      ? [
+          `NO_PROXY covers ${exempt}, so native programs that ignore the base URLs bypass Flyball there: remove that entry`,
+        ]
       : []),
     ...(runtime === 'java' && java?.kind === 'none'
       ? [`calls of Java are not captured, because ${java.problem}`]
@@ -142,13 +154,9 @@ function findProxyGaps(
 }
 
 /** The hooks of an outer run are left out: they still capture the calls of this run's sidecar. */
-function toHookVariables(
-  { runtime, isNodeConfined }: CapturePlan,
-  env: NodeJS.ProcessEnv,
-  folder: string,
-): NodeJS.ProcessEnv {
-  const nodeHook = isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
-  const ofNpm = runtime === 'unhooked-node' ? findNpmNodeOptions(env) : undefined;
+function toHookVariables(plan: CapturePlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
+  const nodeHook = plan.isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
+  const ofNpm = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
     ...hookVariables(env, folder, nodeHook),
     // A Node before 22.21 cannot use the proxy.
@@ -168,11 +176,16 @@ function toProxyVariables(
     ...tunnelVariables(port),
     ...directHosts(env),
     ...Object.fromEntries(trustVariablesOf(plan, env).map((name) => [name, bundleFile(folder, name)])),
-    ...(plan.runtime === 'unhooked-node' && { NODE_USE_ENV_PROXY: '1' }),
+    ...(mayLoseNodeHook(plan, env) && { NODE_USE_ENV_PROXY: '1' }),
     ...(plan.java?.kind === 'found' && {
       JDK_JAVA_OPTIONS: `${env.JDK_JAVA_OPTIONS ?? ''} ${javaOptions(folder, port)}`.trim(),
     }),
   };
+}
+
+/** A command without base URLs may start npm later. */
+function mayLoseNodeHook({ runtime, keepsBaseUrls }: CapturePlan, env: NodeJS.ProcessEnv): boolean {
+  return runtime === 'unhooked-node' || (keepsBaseUrls && findNpmNodeOptions(env) !== undefined);
 }
 
 function directHosts(env: NodeJS.ProcessEnv): Record<'NO_PROXY' | 'no_proxy', string> {

@@ -13,6 +13,8 @@ export type CapturePlan = {
   readonly isDefault: boolean;
   /** No base URL is set where the capture reaches the real address. */
   readonly keepsBaseUrls: boolean;
+  /** Why the mode is not `all`, although the command needs that; otherwise undefined. */
+  readonly proxyProblem: string | undefined;
   /** Undefined unless the command is a known agent. */
   readonly agent: Client | undefined;
   readonly runtime: Runtime;
@@ -28,11 +30,13 @@ export type CaptureChoices = {
   readonly baseUrls: BaseUrlMode | undefined;
   /** Whether a file names a base URL, so that its variable stays unset. */
   readonly hasUrlInFile: boolean;
-  /** Whether the sidecar's capture port can be the command's proxy. */
-  readonly canProxy: boolean;
+  /** Whether an env file cannot be read, and so may name one. */
+  readonly hasUnreadFile: boolean;
+  /** Why the sidecar cannot be the command's proxy; undefined if it can. */
+  readonly proxyProblem: string | undefined;
 };
 
-const UNHOOKED: ReadonlySet<Runtime> = new Set(['unhooked-node', 'unhooked-python', 'java', 'native']);
+const NEEDING_PROXY: ReadonlySet<Runtime> = new Set(['unhooked-node', 'unhooked-python', 'java', 'native']);
 
 /** The plan for the command of these words. */
 export function planCapture(
@@ -40,22 +44,24 @@ export function planCapture(
   env: NodeJS.ProcessEnv,
   choices: CaptureChoices,
 ): CapturePlan {
-  const { capture, baseUrls, hasUrlInFile } = choices;
+  const { capture, baseUrls, hasUrlInFile, hasUnreadFile } = choices;
   const agent = findAgent(words);
-  const runtime = capture === 'off' ? 'hooked' : runtimeOf(words, env, agent !== undefined);
-  const canProxy = choices.canProxy && !hasSocksProxy(env);
-  const wantsKeep = baseUrls === undefined ? agent !== undefined : baseUrls === 'keep';
-  // `--base-urls override` gives a known agent the defaults of 0.3.
+  const runtime = capture === 'off' ? 'unknown' : runtimeOf(words, env, agent !== undefined);
+  const canTrust = runtime !== 'builtin-roots';
+  const wantsKeep =
+    baseUrls === undefined ? agent !== undefined || (hasUnreadFile && canTrust) : baseUrls === 'keep';
+  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known agent
+  // the defaults of 0.3.
   const needsProxy =
-    wantsKeep ||
-    (agent === undefined && UNHOOKED.has(runtime)) ||
-    (hasUrlInFile && (runtime === 'launcher' || agent !== undefined));
-  const mode = capture ?? (needsProxy && canProxy ? 'all' : 'hooks');
+    wantsKeep || (hasUrlInFile && canTrust) || (agent === undefined && NEEDING_PROXY.has(runtime));
+  const proxyProblem = hasSocksProxy(env) ? 'your proxy is a SOCKS proxy' : choices.proxyProblem;
+  const mode = capture ?? (needsProxy && proxyProblem === undefined ? 'all' : 'hooks');
   const allWords = [...words, ...packageScriptOf(words)];
   return {
     mode,
     isDefault: capture === undefined,
-    keepsBaseUrls: baseUrls === 'keep' || (wantsKeep && mode === 'all'),
+    keepsBaseUrls: baseUrls === 'keep' || (wantsKeep && mode === 'all' && proxyProblem === undefined),
+    proxyProblem: needsProxy && capture === undefined ? proxyProblem : undefined,
     agent,
     runtime,
     isNodeConfined: allWords.some((word) => NODE_PERMISSION.test(word)),

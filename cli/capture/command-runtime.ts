@@ -7,20 +7,20 @@ import { packageScriptOf, withoutWrappers } from './started-program.ts';
 
 /**
  * - hooked: Node or Python, which load the hooks.
- * - launcher: a shell or the like, which may start anything.
+ * - unknown: a shell or the like, which may start anything, or a program that was not examined.
  * - unhooked-node, unhooked-python: they are started in a way that keeps the hooks out.
  * - java: it needs the proxy and a trust store in its own options.
  * - native: it obeys HTTPS_PROXY and the trust variables.
- * - untrusting: it would reject the sidecar's certificate, as Go on macOS and Rust with built-in roots do.
+ * - builtin-roots: it would reject the sidecar's certificate, as Go on macOS and Rust with built-in roots do.
  */
 export type Runtime =
   | 'hooked'
-  | 'launcher'
+  | 'unknown'
   | 'unhooked-node'
   | 'unhooked-python'
   | 'java'
   | 'native'
-  | 'untrusting';
+  | 'builtin-roots';
 
 const NODE = /^(?:node|nodejs|npm|npx|pnpm|pnpx|yarn)$/;
 const PYTHON = /^(?:(?:python|pypy)[\d.]*t?|uv|uvx)$/;
@@ -28,7 +28,7 @@ const PYTHON = /^(?:(?:python|pypy)[\d.]*t?|uv|uvx)$/;
 const BY_NAME: readonly (readonly [RegExp, Runtime])[] = [
   [/^(?:java|mvnw?|gradlew?|kotlin|scala|sbt|jbang|groovy)$/, 'java'],
   [/^(?:bunx?|deno)$/, 'native'],
-  [/^(?:(?:ba|da|z|k|fi)?sh|g?make|just)$/, 'launcher'],
+  [/^(?:(?:ba|da|z|k|fi)?sh|g?make|just)$/, 'unknown'],
 ];
 
 /** Under Node's permission model the hook may not be read. */
@@ -38,6 +38,8 @@ export const NODE_PERMISSION = /^--(?:experimental-)?permission$/;
 const MAX_DEPTH = 4;
 
 const CHUNK_BYTES = 2 ** 20;
+/** Bounds the time that the search adds to a start. */
+const MAX_SEARCHED_BYTES = 64 * CHUNK_BYTES;
 const TRUST_VARIABLE = 'SSL_CERT_FILE';
 
 /** These libraries read the trust variable. A program names its libraries at its beginning. */
@@ -61,7 +63,7 @@ export function runtimeOf(
     return ignoresEnvironment(args) || replaces('PYTHONPATH', wrappers) ? 'unhooked-python' : 'hooked';
   const named = BY_NAME.find(([pattern]) => pattern.test(name))?.[1];
   const file = named === undefined && depth < MAX_DEPTH ? findExecutable(program, env.PATH) : undefined;
-  if (file === undefined) return named ?? 'hooked';
+  if (file === undefined) return named ?? 'unknown';
   const found = inspect(file, isTrusting);
   return typeof found === 'string'
     ? found
@@ -80,7 +82,7 @@ function runtimeOfNode(words: readonly string[], env: NodeJS.ProcessEnv, depth: 
   const script = packageScriptOf(words);
   const ofScript =
     script.length > 0 && depth < MAX_DEPTH ? runtimeOf(script, env, false, depth + 1) : 'hooked';
-  if (ofScript !== 'hooked' && ofScript !== 'untrusting' && ofScript !== 'launcher') return ofScript;
+  if (ofScript !== 'hooked' && ofScript !== 'builtin-roots' && ofScript !== 'unknown') return ofScript;
   const isNpm = words.some((word) => /^p?np[mx]$/.test(word));
   const isUnhooked =
     words.some((word) => NODE_PERMISSION.test(word)) ||
@@ -112,15 +114,17 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
     // pip starts Python from a shell if its path is long or has a space.
     const line = /^#!\/bin\/sh\n'''exec' (.*) "\$0"/.exec(start)?.[1] ?? /^#!(.*)/.exec(start)?.[1];
     if (line !== undefined)
-      return line.match(/"[^"]*"|'[^']*'|\S+/g)?.map((word) => word.replaceAll(/["']/g, '')) ?? 'launcher';
-    if (!start.includes('\0')) return 'launcher';
+      return line.match(/"[^"]*"|'[^']*'|\S+/g)?.map((word) => word.replaceAll(/["']/g, '')) ?? 'unknown';
+    if (!start.includes('\0')) return 'unknown';
+    // On other systems, Go and most others verify certificates by the system's store, whatever they mention.
+    if (!isTrusting && !start.startsWith('\x7fELF')) return 'builtin-roots';
     return isTrusting ||
       TRUSTING_LIBRARIES.some((name) => head.includes(name)) ||
       namesTrustVariable(fd, chunk)
       ? 'native'
-      : 'untrusting';
+      : 'builtin-roots';
   } catch {
-    return 'untrusting';
+    return 'builtin-roots';
   } finally {
     if (fd !== undefined) closeSync(fd);
   }
@@ -128,9 +132,10 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
 
 /** A program that reads the variable has its name among its strings. */
 function namesTrustVariable(fd: number, chunk: Buffer): boolean {
-  for (let at = 0; ; at += chunk.length - TRUST_VARIABLE.length) {
+  for (let at = 0; at < MAX_SEARCHED_BYTES; at += chunk.length - TRUST_VARIABLE.length) {
     const length = readSync(fd, chunk, 0, chunk.length, at);
     if (chunk.subarray(0, length).includes(TRUST_VARIABLE)) return true;
-    if (length < chunk.length) return false;
+    if (length < chunk.length) break;
   }
+  return false;
 }

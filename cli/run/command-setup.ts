@@ -1,9 +1,11 @@
 // Prepares the command of `flyball run`: first what its sidecar must know, and then its words and environment.
 
 import type { BaseUrlMode, NamedUpstreams, ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import type { CommandCapture } from '../capture/capture-command.ts';
 import { type CapturePlan, planCapture } from '../capture/capture-plan.ts';
 import { type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
+import { findAgent } from '../capture/started-program.ts';
 import type { Terminal } from '../command/command.ts';
 import {
   governedEnvironment,
@@ -17,6 +19,7 @@ import { codex } from './clients/codex.ts';
 import { liteLlm } from './clients/gemini-api-base.ts';
 import { geminiCli } from './clients/gemini-cli.ts';
 import type { CommandGovernor } from './command-governor.ts';
+import { findOwnProxySetting, findPipe, readEnvFiles } from './env-files.ts';
 import {
   describeUncaptured,
   findOwnAddresses,
@@ -37,6 +40,7 @@ type SetupSettings = {
   readonly capture: CaptureMode | undefined;
   readonly baseUrls: BaseUrlMode | undefined;
   readonly join: URL | undefined;
+  readonly port: number;
   readonly forwardProxy: boolean;
   readonly clientLimits: boolean;
 };
@@ -47,12 +51,12 @@ export type CommandSetup = {
   readonly plan: CapturePlan;
   /** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
-  /** The command as it is started, and one sentence for each of its base URLs that is not governed. */
-  finish(
-    governor: Governor,
-    capture: CommandCapture,
-  ): StartedCommand & { readonly warnings: readonly string[] };
+  /** The command as it is started, and what to tell the user about its base URLs. */
+  finish(governor: Governor, capture: CommandCapture): StartedCommand & Remarks;
 };
+
+/** Each is one sentence. */
+export type Remarks = { readonly notes: readonly string[]; readonly warnings: readonly string[] };
 
 /** Reads the command's files and program. Nothing is started or written. */
 export function setUpCommand(
@@ -63,13 +67,21 @@ export function setUpCommand(
   const { env } = terminal;
   const { upstreams: named, clientLimits } = settings;
   const isJoined = settings.join !== undefined;
-  const addresses = findOwnAddresses(words, env, named);
+  const files = readEnvFiles(words, env);
+  // Claude Code shows limits only if the sidecar is its gateway.
+  const addresses = findOwnAddresses(files, { agent: findAgent(words), env, named }).filter(
+    ({ provider }) => !clientLimits || provider !== 'anthropic',
+  );
+  const pipe = findPipe(files);
   const plan = planCapture(words, env, {
     capture: settings.capture,
-    // Claude Code shows limits only behind a gateway.
     baseUrls: clientLimits ? 'override' : settings.baseUrls,
     hasUrlInFile: addresses.some(({ file }) => file !== undefined),
-    canProxy: !(isJoined && settings.forwardProxy),
+    hasUnreadFile: pipe !== undefined,
+    proxyProblem:
+      isJoined && settings.forwardProxy
+        ? '--join is combined with --forward-proxy'
+        : findOwnProxySetting(words, files),
   });
   const isCaptured = plan.mode !== 'off';
   let upstreams = named;
@@ -78,61 +90,80 @@ export function setUpCommand(
     upstreams = client.upstreams ?? upstreams;
     return client;
   });
+  const isSidecar = (url: URL): boolean => isSidecarAt(url, settings.port) || url.pathname.includes('/@');
   const ofJava = plan.runtime === 'java' && plan.java?.kind === 'found' ? plan.java.file : [];
   const cas = [settings.podCas ?? [], isCaptured ? findAgentCas(env) : [], ofJava].flat();
+  const further = [...addresses, ...servicesOf(plan.agent)];
   return {
     plan,
     settings: {
       upstreams:
-        isCaptured && !isJoined
-          ? withOwnAddresses(upstreams, [...addresses, ...servicesOf(plan.agent)])
-          : upstreams,
+        isCaptured && !isJoined ? withOwnAddresses(upstreams, further, { named, isSidecar }) : upstreams,
       podCas: cas.join(':') || undefined,
     },
     finish: (governor, capture) => {
-      const sidecar = {
-        url: governor.url,
-        capture: capture.mode,
-        keeps: (url: URL) => plan.keepsBaseUrls && capture.reaches(url),
-      };
-      const overridden = governor.providers.filter(
-        (provider) =>
-          named?.has(provider.name) || !isLeftAlone(provider, { env, addresses, isCaptured }, sidecar),
-      );
+      const keeps = (url: URL): boolean => plan.keepsBaseUrls && capture.reaches(url);
+      const isOverridden = (provider: ProviderAddress): boolean =>
+        named?.has(provider.name) ||
+        ((isCaptured || !ONLY_WITH_CAPTURE.has(provider.name)) &&
+          !keepsBaseUrl(provider, env, addresses, keeps));
       const governed = {
-        ...withForwardProxy(governedEnvironment(env, governor.url, overridden, named), governor.proxy),
+        ...withForwardProxy(
+          governedEnvironment(env, governor.url, governor.providers.filter(isOverridden), named),
+          governor.proxy,
+        ),
         ...grpcEnvironment(governor.grpcTarget),
         ...capture.variables,
       };
-      const command = clients.reduce((each, { apply }) => apply(each, sidecar), {
+      const sidecar = { url: governor.url, capture: capture.mode, keeps };
+      const command = clients.reduce<StartedCommand>((each, { apply }) => apply(each, sidecar), {
         words,
         env: governed,
-      } as StartedCommand);
-      // A variable that is set takes precedence over a file.
+      });
+      // A variable that Flyball has set takes precedence over a file.
       const inUse = addresses.filter(({ variable }) => command.env[variable] === env[variable]);
-      return { ...command, warnings: describeUncaptured(inUse, capture.reaches, isJoined) };
+      return { ...command, ...describeAddresses(inUse, pipe, capture, isJoined) };
     },
   };
 }
 
 /** Whether the base URL variables of a provider that the user has not named stay as they are. */
-function isLeftAlone(
+function keepsBaseUrl(
   { name, baseUrlVariables, isCapturedAsOther }: ProviderAddress,
-  {
-    env,
-    addresses,
-    isCaptured,
-  }: {
-    readonly env: NodeJS.ProcessEnv;
-    readonly addresses: readonly OwnAddress[];
-    readonly isCaptured: boolean;
-  },
-  sidecar: RunningSidecar,
+  env: NodeJS.ProcessEnv,
+  addresses: readonly OwnAddress[],
+  keeps: RunningSidecar['keeps'],
 ): boolean {
-  if (!isCaptured && ONLY_WITH_CAPTURE.has(name)) return true;
   const isInFile = addresses.some(({ provider, file }) => provider === name && file !== undefined);
   if (isInFile && !baseUrlVariables.some((variable) => env[variable])) return true;
   const own = ownUpstreams(env);
   const url = own.kind === 'found' ? own.urls.get(name) : undefined;
-  return url !== undefined && !isCapturedAsOther && sidecar.keeps(url);
+  return url !== undefined && !isCapturedAsOther && keeps(url);
+}
+
+function describeAddresses(
+  addresses: readonly OwnAddress[],
+  pipe: string | undefined,
+  { mode, reaches }: CommandCapture,
+  isJoined: boolean,
+): Remarks {
+  const isCaptured = ({ url }: OwnAddress): boolean => url !== undefined && mode === 'all' && reaches(url);
+  const unreached = isJoined
+    ? 'which the joined sidecar may lack'
+    : 'which capture does not reach for every program';
+  const cause =
+    mode === 'all' ? unreached : 'and only --capture all reaches every program without that variable';
+  const ofPipe = `${pipe} is a named pipe, so a base URL in it is neither seen nor captured: export that variable`;
+  return {
+    notes: addresses
+      .filter(isCaptured)
+      .map(
+        ({ variable, file = 'the environment', url }) =>
+          `${file} sets ${variable}, so calls to ${url?.host} are captured too`,
+      ),
+    warnings: [
+      ...addresses.filter((each) => !isCaptured(each)).map((each) => describeUncaptured(each, cause)),
+      ...(pipe === undefined ? [] : [ofPipe]),
+    ],
+  };
 }

@@ -20,7 +20,7 @@ import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
-import { setUpCommand } from './command-setup.ts';
+import { type Remarks, setUpCommand } from './command-setup.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
@@ -92,7 +92,7 @@ export const run: Command<typeof TABLE> = {
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
     'Calls that go to a model host by another address are captured: docs/guides/agents-and-providers.md#capture. A known\n' +
-    'agent, such as claude or codex, gets no base URL, and all its calls are captured.\n' +
+    'agent, such as claude or codex, gets no base URL: its model calls are captured at their real addresses.\n' +
     `These providers are governed too if the environment has their variables (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
@@ -150,7 +150,7 @@ export const run: Command<typeof TABLE> = {
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     const captured = captureCommand(setup.plan, governor.captured, beside);
     const command = setup.finish(governor, captured);
-    terminal.err(describeStart({ ...invocation, settings }, governor, captured, command.warnings));
+    terminal.err(describeStart({ ...invocation, settings }, governor, captured, command));
     const end = await runChild(command.words, command.env);
     captured.remove();
     const usage = await governor.leave();
@@ -176,7 +176,7 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
     return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
   if (settings.baseUrls === 'keep' && (settings.capture === 'off' || settings.clientLimits))
-    return `${given.get('baseUrls')}: keep cannot be combined with ${settings.clientLimits ? '--client-limits' : '--capture off'}`;
+    return `${given.get('baseUrls')}: keep cannot be combined with ${settings.clientLimits ? given.get('clientLimits') : `${given.get('capture')} off`}`;
   // An empty variable is more likely a mistake in a script than the wish to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
@@ -191,10 +191,12 @@ function describeStart(
   { settings, terminal: { env } }: RunInvocation,
   governor: Extract<CommandGovernor, { kind: 'found' }>,
   capture: CommandCapture,
-  warnings: readonly string[],
+  { notes, warnings }: Remarks,
 ): string {
   return (
-    (settings.summary === 'text' ? capture.note : '') +
+    (settings.summary === 'text' ? [...capture.notes, ...notes] : [])
+      .map((note) => `flyball: ${note}\n`)
+      .join('') +
     describeIdleToolRules(governor.policies, settings, governor.providers, env) +
     describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture.mode : 'joined') +
     governor.warnings +

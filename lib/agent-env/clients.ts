@@ -89,6 +89,9 @@ const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
+/** opencode retries five times if the body has digits such as 429 or 500, as amounts and ids do. It must not sleep then. */
+const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
+
 /**
  * After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows a text that has "quota". At
  * Gemini it reads only the first 220 characters.
@@ -120,7 +123,7 @@ const NOT_RETRIED: DenialForm = { status: 422, type: 'invalid_request_error', co
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
-  envFiles: ['~/.openclaw/.env'],
+  envFiles: ['.env', '~/.openclaw/.env'],
   denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING, FORBIDDEN: NOT_OF_AUTHENTICATION },
 };
 
@@ -129,6 +132,7 @@ export const CODEX = {
   name: 'Codex',
   commands: ['codex', '@openai/codex'],
   userAgent: /^codex/i,
+  envFiles: ['~/.codex/.env', '$CODEX_HOME/.env'],
   key: 'openai_base_url',
   lead: 'Codex reads its address from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
@@ -143,7 +147,7 @@ export const CODEX = {
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
-  envFiles: ['.gemini/.env', '~/.gemini/.env', '~/.env'],
+  envFiles: ['.env', '.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
     'Gemini CLI takes a base URL only where its settings choose an API key: ' +
     'write {"security":{"auth":{"selectedType":"gemini-api-key"}}} into ~/.gemini/settings.json',
@@ -209,7 +213,7 @@ export const CLIENTS: readonly Client[] = [
       userAgent: /^(?:OpenAI|Anthropic)\/Python|^hermes|Hermes Agent/i,
       text: Buffer.from('You run on Hermes Agent'),
     },
-    envFiles: ['~/.hermes/.env'],
+    envFiles: ['.env', '~/.hermes/.env'],
     services: { openai: ['https://inference-api.nousresearch.com/v1'] },
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED, FORBIDDEN: NOT_RETRIED },
   },
@@ -222,13 +226,13 @@ export const CLIENTS: readonly Client[] = [
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
-    denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
+    denials: { DEFERRED: STOPS_SOON, EXHAUSTED: STOPS },
   },
   {
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
     userAgent: /^QwenCode\//,
-    envFiles: ['.qwen/.env', '~/.qwen/.env', '~/.env'],
+    envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
     services: {
       openai: [
         ...['dashscope', 'dashscope-intl', 'dashscope-us'].map(
@@ -258,7 +262,7 @@ export const CLIENTS: readonly Client[] = [
     // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
     name: 'LiteLLM, and aider on it',
     commands: ['aider', 'aider-chat'],
-    envFiles: ['~/.env'],
+    envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
     userAgent: /^litellm\//,
     holdMs: LONG_HOLD_MS,

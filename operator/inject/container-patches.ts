@@ -8,6 +8,7 @@ import {
   type ProviderAddress,
 } from '../../lib/agent-env/base-urls.ts';
 import { containerVariable } from '../../lib/agent-env/container-variables.ts';
+import { isInNoProxy } from '../../lib/agent-env/forward-proxy.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import { type CapturePlan, nativeVariables, withHooks } from './capture.ts';
 import {
@@ -69,13 +70,14 @@ export function patchContainers(
     const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
     const overridden = governedVariables(container, providers, target);
     const native = capture && nativeVariables(container, overridden.variables, capture);
-    // A container that cannot get the proxy needs its base URLs.
-    const isKept =
-      podKeys.baseUrls === 'keep' && (capture?.mode === 'hooks' || Boolean(native?.variables.size));
+    // A container that cannot get the proxy in full needs its base URLs.
+    const isKept = podKeys.baseUrls === 'keep' && native?.warnings.length === 0;
     const governed = isKept
       ? governedVariables(
           container,
-          providers.filter((each) => needsBaseUrl(container, each, podKeys)),
+          providers.filter((each) =>
+            needsBaseUrl(container, each, podKeys, native?.variables.get('NO_PROXY')),
+          ),
           { ...target, isKept },
         )
       : overridden;
@@ -98,12 +100,22 @@ export function patchContainers(
 }
 
 /** Whether a provider's variables are overridden under `keep`: its calls might not be captured where they belong. */
-function needsBaseUrl(container: Container, provider: ProviderAddress, { upstreams }: PodChoices): boolean {
+function needsBaseUrl(
+  container: Container,
+  provider: ProviderAddress,
+  { upstreams }: PodChoices,
+  noProxy = '',
+): boolean {
   const env = namedVariables(container);
-  const isUncertain = provider.baseUrlVariables.some(
-    (name) => env[name] && !/^https:\/\/[a-z]/i.test(env[name]),
+  const own = provider.baseUrlVariables.flatMap((name) => env[name] || []);
+  const isCaptured = (url: string): boolean => {
+    const [, host, port = 443] = /^https:\/\/([a-z][a-z\d.-]*)(?::(\d+))?(?:\/|$)/.exec(url) ?? [];
+    return host !== undefined && !isInNoProxy(host, Number(port), noProxy);
+  };
+  const urls = own.length > 0 ? own : [provider.url?.href ?? ''];
+  return (
+    !urls.every(isCaptured) || provider.isCapturedAsOther === true || upstreams?.has(provider.name) === true
   );
-  return isUncertain || provider.isCapturedAsOther === true || upstreams?.has(provider.name) === true;
 }
 
 /** `list` is the field of the pod's spec that has these containers. */

@@ -88,7 +88,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: oneOf(BASE_URL_MODES),
     otherwise: 'override',
-    doc: "With keep, containers get no [base URL](../guides/agents-and-providers.md#base-urls) that they have not set, and their calls are captured at the providers' real addresses. Capture then defaults to all, and may not be off.",
+    doc: "With keep, the [base URL variables](../guides/agents-and-providers.md#base-urls) of the containers stay unchanged, and their calls are captured at the providers' real addresses. Capture then defaults to all, and may not be off.",
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

@@ -4,17 +4,21 @@
 /** `pattern` matches the text of a difference: see test/real-agents/differential/differences.ts. */
 export type AllowedDifference = { readonly name: string; readonly pattern: RegExp; readonly reason: string };
 
+/** Matches the beginning of a fact about a model call. */
+export const MODEL_CALL =
+  /^POST \S*(?:\/(?:messages|responses|completions|embeddings|chat|converse|invoke)|:\w+Content)\b\S*|^WebSocket/;
+
 export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
   {
     name: 'framing',
-    pattern: / header (?:connection|keep-alive|transfer-encoding|content-length|te|sec-websocket-\w+):/,
+    pattern:
+      /^\S+ \S+ header (?:connection|keep-alive|transfer-encoding|content-length|te|sec-websocket-(?:key|extensions)):/,
     reason:
       'The sidecar has its own connection to the host, usually over HTTP/1.1, so the headers of one hop differ.',
   },
   {
     name: 'compression',
-    pattern:
-      /^POST \S*\/(?:messages|responses|completions|chat|converse[\w-]*|invoke[\w-]*|\S+:\w+Content)\b\S* header accept-encoding:/,
+    pattern: new RegExp(`(?:${MODEL_CALL.source}) header accept-encoding:`),
     reason:
       'Under a tool rule, or to read the usage of a stream, the sidecar asks for an uncompressed response.',
   },

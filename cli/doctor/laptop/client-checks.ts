@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { readText } from '../../command/local-files.ts';
 import { codexHome } from '../../run/clients/codex.ts';
+import { readEnvFiles } from '../../run/env-files.ts';
 import { findOwnAddresses } from '../../run/own-addresses.ts';
 import type { CheckFinding } from '../check.ts';
 import type { LaptopCheck } from './laptop.ts';
@@ -17,7 +18,7 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
     name: 'base-url-in-file',
     severity: 'risk',
     find: ({ env }) =>
-      findOwnAddresses([], env, undefined)
+      findOwnAddresses(readEnvFiles([], env), { env })
         .filter(({ variable, url }) => url === undefined && !env[variable])
         .map(({ variable, file = '' }) => ({
           where: file,
@@ -38,7 +39,7 @@ function ofCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
 
 /** Claude Code is a native program, so only its HTTPS is captured. */
 function ofClaudeCode(env: NodeJS.ProcessEnv): CheckFinding[] {
-  return findOwnAddresses(['claude'], env, undefined)
+  return findOwnAddresses(readEnvFiles(['claude'], env), { env })
     .filter(({ file, url }) => file?.endsWith('.json') && url?.protocol !== 'https:')
     .map(({ variable, file = '' }) => ({
       where: file,

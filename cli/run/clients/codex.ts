@@ -15,6 +15,7 @@ import { ownUpstreams } from '../../serve/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
 
 /** Contains a `codex` shim that redirects the real Codex when a shell or another program starts it. */
+// The path is relative to the bundle, dist/bundle/.
 const SHIMS = fileURLToPath(new URL('../../bin/clients', import.meta.url));
 
 const OPENAI = 'openai';

@@ -9,6 +9,7 @@ import { findExecutable, readText } from '../../command/local-files.ts';
 import type { ClientSetup } from './client-setup.ts';
 
 /** Contains a `gemini` shim that removes the base URL when a shell or another program starts Gemini CLI. */
+// The path is relative to the bundle, dist/bundle/.
 const SHIMS = fileURLToPath(new URL('../../bin/gemini-cli', import.meta.url));
 
 const URL_VARIABLE = 'GOOGLE_GEMINI_BASE_URL';

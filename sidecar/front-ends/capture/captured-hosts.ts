@@ -121,13 +121,14 @@ const MODEL_HOSTS: readonly ModelHosts[] = [
 
 const OF_OLLAMA: ModelHosts = { names: [], apis: [['ollama', '/v1']] };
 
-/** The services of known agents, which also sign users in and serve tools. They are captured only for that agent. */
-const OF_AGENTS: ModelHosts = {
+/** The services of known agents, which also sign users in and serve tools. They are captured only as an upstream. */
+const AGENT_SERVICE_HOSTS: ModelHosts = {
   names: CLIENTS.flatMap(({ services = {} }) => Object.values(services).flat()).map(
     (url) => new URL(url).hostname,
   ),
   apis: [],
-  otherPaths: /(?<!\/(?:completions|responses|messages|embeddings))$/,
+  otherPaths:
+    /^(?!.*(?:completions|responses|messages|embed|images|audio|video|realtime|rerank|batches|generateContent))/i,
 };
 
 /** With these, undici connects directly. Unlike the sidecar's own pool, it speaks HTTP/2. */
@@ -227,8 +228,8 @@ export class CapturedHosts {
     for (const key of origins.filter(isCapturable).flatMap(keysOf)) this.#rows.set(key, undefined);
     // Only a further address, such as `openai.1`: an upstream that the user names is governed at all its paths.
     for (const [name, { origin }] of sources.upstreams) {
-      if (/\.\d+$/.test(name) && OF_AGENTS.names.includes(new URL(origin).hostname))
-        this.#rows.set(`${origin}:443`, OF_AGENTS);
+      if (/\.\d+$/.test(name) && AGENT_SERVICE_HOSTS.names.includes(new URL(origin).hostname))
+        this.#rows.set(`${origin}:443`, AGENT_SERVICE_HOSTS);
     }
     for (const key of keysOf(USUAL_OLLAMA)) this.#rows.set(key, OF_OLLAMA);
     for (const row of MODEL_HOSTS) for (const name of row.names) this.#rows.set(`https://${name}:443`, row);

@@ -25,8 +25,8 @@ export function toOwnProxy(hop: URL | undefined): Others {
 }
 
 /**
- * Opens each tunnel as the client would have: directly, or through the user's proxy. So is the TLS of a plain request
- * for an `https` URL. All else goes to `otherwise`.
+ * Opens each tunnel as the client would have: directly, or through the user's proxy. For a plain request to an
+ * `https` URL, it also makes the TLS connection. All else goes to `otherwise`.
  */
 export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
   return (near, opening) => {

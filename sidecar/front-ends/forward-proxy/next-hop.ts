@@ -2,6 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { unescape as decode } from 'node:querystring';
+import { isInNoProxy } from '../../../lib/agent-env/forward-proxy.ts';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { TransferError } from '../../transport/http1/transfer-error.ts';
 import { isInNetworks, toProxyUrl, type UpstreamProxy } from '../../upstream/proxy-dispatcher.ts';
@@ -28,18 +29,8 @@ export function findAllProxy(env: NodeJS.ProcessEnv): UpstreamProxy | undefined 
   return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;
 }
 
-/** Reads NO_PROXY as curl does, and also accepts a port: a name covers its subdomains. */
-export function isExempt({ host, port }: Pick<ProxyDestination, 'host' | 'port'>, noProxy: string): boolean {
-  const covers = (entry: string): boolean => {
-    const name = entry.replace(/^\*?\.|[[\]]/g, '');
-    return entry === '*' || [host, `${host}:${port}`].some((own) => own === name || own.endsWith(`.${name}`));
-  };
-  return (
-    noProxy
-      .toLowerCase()
-      .split(/[,\s]+/)
-      .some(covers) || isInNetworks(host, noProxy)
-  );
+function isExempt({ host, port }: ProxyDestination, noProxy: string): boolean {
+  return isInNoProxy(host, port, noProxy) || isInNetworks(host, noProxy);
 }
 
 /** Resolves to a connected socket. Rejects with an error for `upstreamFailed`, also once `given` aborts. */

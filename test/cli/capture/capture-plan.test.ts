@@ -11,7 +11,7 @@ const PROGRAMS = {
   'long-path': `#!/bin/sh\n'''exec' "/opt/my venv/bin/python" -E "$0" "$@"\n`,
   'on-bun': '#!/usr/bin/env bun\n',
   'in-shell': '#!/bin/bash\n',
-  // Go has this string on Linux, and lacks it on macOS.
+  'go-on-macos': '\xcf\xfa\xed\xfe\0SSL_CERT_FILE',
   'go-on-linux': `\x7fELF\0${'x'.repeat(2 ** 20 - 10)}SSL_CERT_FILE`,
   'built-in-roots': '\x7fELF\0',
   itself: '#!/usr/bin/env itself\n',
@@ -20,7 +20,13 @@ const PROGRAMS = {
 function plan(line: string, choices: Partial<CaptureChoices> = {}, env = {}) {
   const bin = folderOf(PROGRAMS);
   for (const name of Object.keys(PROGRAMS)) chmodSync(bin.pathOf(name), 0o755);
-  const usual = { capture: undefined, baseUrls: undefined, hasUrlInFile: false, canProxy: true };
+  const usual = {
+    capture: undefined,
+    baseUrls: undefined,
+    hasUrlInFile: false,
+    hasUnreadFile: false,
+    proxyProblem: undefined,
+  };
   const { mode, keepsBaseUrls } = planCapture(
     line.split(' '),
     { PATH: bin.path, ...env },
@@ -64,6 +70,7 @@ it.each([
   'sh -c claude',
   'in-shell',
   'built-in-roots',
+  'go-on-macos',
   'itself',
   'missing',
 ])('`%s` gets only the hooks', (line) => {
@@ -75,12 +82,14 @@ it.each<[string, Partial<CaptureChoices>, object, string]>([
   ['claude', { capture: 'hooks' }, {}, 'hooks'],
   ['claude', { capture: 'off' }, {}, 'off'],
   ['claude', { capture: 'all' }, {}, 'all, keep'],
-  ['claude', { canProxy: false }, {}, 'hooks'],
+  ['claude', { proxyProblem: '.env sets HTTPS_PROXY' }, {}, 'hooks'],
   ['claude', {}, { HTTPS_PROXY: 'socks5h://proxy' }, 'hooks'],
   ['from-pip', { baseUrls: 'keep' }, {}, 'all, keep'],
   ['from-pip', { baseUrls: 'keep', capture: 'hooks' }, {}, 'hooks, keep'],
   ['go-on-linux', { capture: 'hooks' }, {}, 'hooks'],
-  ['in-shell', { hasUrlInFile: true }, {}, 'all'],
+  ['from-pip', { hasUrlInFile: true }, {}, 'all'],
+  ['built-in-roots', { hasUrlInFile: true }, {}, 'hooks'],
+  ['from-pip', { hasUnreadFile: true }, {}, 'all, keep'],
   ['npm start', {}, { npm_config_node_options: '--no-warnings' }, 'all'],
 ])('`%s` with %j and %j gets %s', (line, choices, env, expected) => {
   expect(plan(line, choices, env)).toBe(expected);

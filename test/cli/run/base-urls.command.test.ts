@@ -75,8 +75,21 @@ it('an address in a file that cannot be captured is named, without its secret', 
   const files = { 'prod.env': 'export OPENAI_API_BASE="https://me:SECRET@gateway.test"\r\n' };
   const { variables, err } = await run('-- ./agent "" --env-file prod.env', files);
   expect(variables).not.toContain('OPENAI');
-  expect(err).toMatch(/OPENAI_API_BASE in prod.env.* not governed/);
+  expect(err).toMatch(/openai may not be governed: prod.env sets OPENAI_API_BASE/);
   expect(err).not.toContain('SECRET');
+});
+
+it('a known agent whose settings have a proxy keeps that, gets the base URLs, and is told why', async () => {
+  const files = { '.claude/settings.json': '{"env": {"https_proxy": "http://proxy.test"}}' };
+  expect(await run('-- ./claude', files)).toMatchObject({
+    variables: ALL_SET,
+    err: expect.stringContaining('settings.json sets https_proxy'),
+  });
+});
+
+it('a host that is named keeps its name, although .env has it too', async () => {
+  const { err } = await run('--upstream gw=https://gateway.test -- ./agent .env', { '.env': GATEWAY });
+  expect(err).toMatch(/^agent +gw /m);
 });
 
 it('--base-urls keep is rejected without capture', async () => {

@@ -186,6 +186,8 @@ it('base-urls: keep captures all, and sets no base URL', () => {
 it.each<[string, Partial<Container>, object]>([
   ['a named upstream', {}, { 'flyball.dev/upstreams': 'openai=https://gateway.example/v1' }],
   ['an address without TLS', { env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }] }, {}],
+  ['a host in NO_PROXY', { env: [{ name: 'NO_PROXY', value: '.openai.com' }] }, {}],
+  ['a Java that cannot get the proxy', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }, {}],
   ['a container that cannot get the proxy', { env: [CA_IN_IMAGE] }, {}],
 ])('base-urls: keep still sets the base URL for %s', (_, container, annotations) => {
   expect(inject(keeping(container, annotations)).agent?.env.OPENAI_BASE_URL).toMatch(

@@ -1,6 +1,6 @@
 // One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
 
-import { existsSync } from 'node:fs';
+import { existsSync, symlinkSync } from 'node:fs';
 import { planCapture } from '../../../cli/capture/capture-plan.ts';
 import { toUsd } from '../../../core/call/usd.ts';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
@@ -82,12 +82,8 @@ async function runIn(
     home.write('policy.yaml', policy);
     return runClient(words, home, surroundings, more);
   };
-  // The shell that primes the limit hides the client, so the flags select what the client would get by default.
-  const choices = { capture: undefined, baseUrls: undefined, hasUrlInFile: false, canProxy: true };
-  const { mode, keepsBaseUrls } = planCapture(command, process.env, choices);
-  const flags = ['--capture', mode, '--base-urls', keepsBaseUrls ? 'keep' : 'override'];
   const runPrimed = async (limit: string) => ({
-    run: await runUnder(policyOf([limit]), primed(command), flags),
+    run: await runUnder(policyOf([limit]), ...primedAsItself(command, home)),
   });
   switch (situation) {
     case 'allowed':
@@ -117,6 +113,22 @@ async function runIn(
       return { run: await runUnder(budget(toUsd((usage[0]?.spendMicros ?? 0) + 1))), earlier: usage };
     }
   }
+}
+
+/** A primed command and the flags with which it is captured as it would be by itself, although a shell starts it. */
+function primedAsItself(command: readonly string[], home: Folder): [readonly string[], readonly string[]] {
+  const choices = {
+    capture: undefined,
+    baseUrls: undefined,
+    hasUrlInFile: false,
+    hasUnreadFile: false,
+    proxyProblem: undefined,
+  };
+  const { mode, agent } = planCapture(command, process.env, choices);
+  const [name] = agent?.commands ?? [];
+  if (name === undefined) return [primed(command), ['--capture', mode]];
+  symlinkSync('/bin/sh', home.pathOf(name));
+  return [primed(command).with(0, home.pathOf(name)), []];
 }
 
 function judgeTools(

@@ -1,13 +1,13 @@
 // Compares two observations of a program.
 
-import { ALLOWED_DIFFERENCES } from '../../../scripts/reference/allowed-differences.ts';
+import { ALLOWED_DIFFERENCES, MODEL_CALL } from '../../../scripts/reference/allowed-differences.ts';
 import type { Observation } from './observation.ts';
 
 /** A value that only one of two runs had. `text` is `KEY: -VALUE` if it was lost, and `KEY: +VALUE` if it is new. */
 export type Difference = { readonly key: string; readonly value: string; readonly text: string };
 
-/** These keys have many unrelated values, so one that varies says nothing about the others. */
-const LISTS = /^(?:stdout|stderr|file)$/;
+/** Output, file names and model calls have many unrelated values, so one that varies says nothing about the others. */
+const EXACT = new RegExp(`^(?:stdout|stderr|file)$|${MODEL_CALL.source}`);
 
 /** The values that `after` lacks or adds. A value that is repeated counts each time. */
 export function findDifferences(before: Observation, after: Observation): readonly Difference[] {
@@ -35,7 +35,7 @@ export function withoutNoise(
   return differences.filter((difference) => !noisy.has(placeOf(difference)));
 }
 
-/** The key. In a list, also the shape of the value: its words without digits or inner capitals. */
+/** The key. Where values are compared exactly, also the shape of the value: its words without digits or inner capitals. */
 function placeOf({ key, value }: Difference): string {
-  return LISTS.test(key) ? `${key} ${value.replaceAll(/\w*(?:\d|\B[A-Z])\w*|\s+/g, '')}` : key;
+  return EXACT.test(key) ? `${key} ${value.replaceAll(/\w*(?:\d|\B[A-Z])\w*|\s+/g, '')}` : key;
 }

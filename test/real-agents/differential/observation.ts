@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseJsonText } from '../../../core/common/json-text.ts';
+import { MODEL_CALL } from '../../../scripts/reference/allowed-differences.ts';
 import type { ReceivedRequest } from '../../cli/capture/internet.ts';
 import type { CommandRun } from '../run-client.ts';
 
@@ -17,7 +18,7 @@ const MASKS: readonly (readonly [RegExp, string])[] = [
   [/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi, 'UUID'],
   [/\d{4}-?\d\d-?\d\d[T _]\d\d[-:_]?\d\d(?:[-:_]?\d\d)?(?:[.,_-]\d+)?Z?/g, 'TIME'],
   [/\b\d+(?:\.\d+)? ?(?:ms|s|seconds)\b/g, 'DURATION'],
-  [/(?<![a-z\d])(?=[a-f]*\d)[\da-f]{6,}(?![a-z\d])/g, 'NUMBER'],
+  [/(?<![a-z\d])(?:\d{10,}|(?=[a-f]*\d)(?=\d*[a-f])[\da-f]{6,})(?![a-z\d])/g, 'NUMBER'],
   // A process id or a random suffix in the name of a file.
   [/(?<=NUMBER|TIME)[-_][a-z\d]{1,7}\b/g, ''],
 ];
@@ -90,12 +91,13 @@ function factsOfText(key: string, text: string): Fact[] {
   return values.flatMap((value) => factsOfValue(key, value));
 }
 
+/** The order of a list matters only in a model call. */
 function factsOfValue(key: string, value: unknown): Fact[] {
   if (typeof value !== 'object' || value === null)
     return String(value)
       .split('\n')
       .map((line) => [key, line]);
   return Object.entries(value).flatMap(([name, inner]) =>
-    factsOfValue(Array.isArray(value) ? `${key}[]` : `${key}.${name}`, inner),
+    factsOfValue(Array.isArray(value) && !MODEL_CALL.test(key) ? `${key}[]` : `${key}.${name}`, inner),
   );
 }

@@ -178,7 +178,7 @@ def test_agent():
   toolchain(
     'go build',
     '',
-    ['sh', '-c', 'go build -o /dev/null . && go list -m -versions other.test/a; echo done'],
+    ['sh', '-c', 'go build -o /dev/null . && ! go list -m other.test/a@latest && echo done'],
     {
       flags: AS_UNDER_AN_AGENT,
       answer: 'done',

@@ -85,7 +85,8 @@ function connectSecurely(...args) {
   if (!endsAtSidecar(options)) return connectTls.apply(this, args);
   const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
   if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
-  // The sidecar passes a tunnel with gRPC on unopened, so the host's own certificate must be trusted too.
+  // The sidecar passes a tunnel with gRPC on unopened, so the host's own certificate must be trusted too. The
+  // client's context then trusts the CA in all its connections, but the CA is constrained to the captured names.
   const secureContext = options.secureContext || tls.createSecureContext(options);
   secureContext.context.addCACert(ca);
   return connectTls.call(this, { ...options, secureContext }, listener);
@@ -111,7 +112,11 @@ function restoreEnvFileOptions() {
   // The channel to a parent would not survive.
   if (process.execve && !process.channel) {
     const words = [process.argv0, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve(process.execPath, words, { ...process.env, NODE_OPTIONS: `${own} ${lost}` });
+    try {
+      process.execve(process.execPath, words, { ...process.env, NODE_OPTIONS: `${own} ${lost}` });
+    } catch {
+      // Windows and the permission model do not allow it.
+    }
   }
   process.stderr.write(
     'flyball: warning: NODE_OPTIONS in an --env-file is ignored: export it before flyball run\n',

@@ -1,0 +1,73 @@
+// Reads the files from which a command may load variables. Flyball uses none of their secrets.
+
+import { statSync } from 'node:fs';
+import { parseEnv } from 'node:util';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { findAgent, packageScriptOf, withoutWrappers } from '../capture/started-program.ts';
+import { readText } from '../command/local-files.ts';
+
+export type EnvFile = {
+  readonly path: string;
+  readonly variables: Readonly<Record<string, unknown>>;
+  /** False for a file that is merely in the working directory of an agent that is known to ignore it. */
+  readonly isOfCommand: boolean;
+};
+
+/** dotenv reads the first. Bun, Next.js and Vite read both. */
+const USUAL_FILES = ['.env', '.env.local'];
+
+/** The variables with which a command would replace or lose those of `--capture all`. */
+const OF_PROXY = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE|REQUESTS_CA_BUNDLE)$/i;
+
+/** The env files of the command of these words. One that does not exist has no variables. */
+export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): readonly EnvFile[] {
+  const agent = findAgent(words);
+  const ofAgent = (agent?.envFiles ?? []).map((path) =>
+    path.replace(/^~|^\$(\w+)/, (all, name = 'HOME') => env[name] || all),
+  );
+  const own = [...ofAgent, ...namedEnvFiles([...words, ...packageScriptOf(words)])];
+  return [...new Set([...USUAL_FILES, ...own])].map((path) => {
+    const text = readText(path);
+    const variables = path.endsWith('.json') ? mapOf(mapOf(parseJsonText(text)).env) : parseEnv(text);
+    return { path, variables, isOfCommand: agent === undefined || own.includes(path) };
+  });
+}
+
+/** The first env file that is a named pipe, as password managers create it. Only the command may read that. */
+export function findPipe(files: readonly EnvFile[]): string | undefined {
+  return files.find(({ path }) => {
+    try {
+      return statSync(path).isFIFO();
+    } catch {
+      return false;
+    }
+  })?.path;
+}
+
+/** Where the command sets its own proxy or CAs, as in `.env sets HTTPS_PROXY`; undefined if it does not. */
+export function findOwnProxySetting(words: readonly string[], files: readonly EnvFile[]): string | undefined {
+  const assigned = words
+    .slice(0, -withoutWrappers(words).length)
+    .flatMap((word) => /^\w+(?==)/.exec(word) ?? []);
+  const sources = [
+    ['the command', assigned] as const,
+    ...files
+      .filter(({ isOfCommand }) => isOfCommand)
+      .map(
+        ({ path, variables }) => [path, Object.keys(variables).filter((name) => variables[name])] as const,
+      ),
+  ];
+  return sources.flatMap(([where, names]) =>
+    names.filter((name) => OF_PROXY.test(name)).map((name) => `${where} sets ${name}`),
+  )[0];
+}
+
+/** The values of `--env-file`, which Node, Bun, Deno, uv and aider have. The words may include a shell's script. */
+function namedEnvFiles(words: readonly string[]): readonly string[] {
+  const parts = words.flatMap((word) => (/\s--env-file/.test(word) ? word.split(/[\s;]+/) : word));
+  return parts.flatMap((word, at) => {
+    const [option, file = parts[at + 1]] = /^--env-file(?:-if-exists)?(?:=(.*))?$/.exec(word) ?? [];
+    return option === undefined ? [] : (file?.replaceAll(/^["']|["']$/g, '') ?? []);
+  });
+}
