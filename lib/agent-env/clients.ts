@@ -54,6 +54,8 @@ export type DenialForm = {
   readonly maxLength?: number;
   /** The `code` of the error is the status, as a number. */
   readonly hasNumericCode?: true;
+  /** Leaves out the header `Retry-After`. The text and the body still have the wait. */
+  readonly omitsRetryAfter?: true;
   /** Additional headers. */
   readonly headers?: Readonly<Record<string, string>>;
   /** The field of the error that gives the time when the call fits again, in Unix seconds. */
@@ -99,14 +101,15 @@ const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
 const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
 /**
- * For `insufficient_quota` it tells its user to top up the provider's account. It may append 28 characters, and replaces
- * a text of more than 300 with "API rate limit reached".
+ * For `insufficient_quota` it tells its user to top up the provider's account. It replaces a text of more than 300
+ * characters with "API rate limit reached". So it does at Anthropic after any `Retry-After`, which it appends to the JSON.
  */
 const NOT_OF_BILLING: DenialForm = {
   ...LONG_WINDOW,
   type: 'rate_limit_error',
   code: 'rate_limit_exceeded',
   maxLength: 270,
+  omitsRetryAfter: true,
 };
 
 /** After a 403 it says that authentication failed, and drops the text. */
@@ -302,6 +305,14 @@ export const CLIENTS: readonly Client[] = [
     commands: [],
     userAgent: /^ai-sdk-/,
     holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    // It retries twice within two seconds, whatever a denial says, and times out after 60 s.
+    name: 'LangChain4j',
+    commands: [],
+    userAgent: /^langchain4j/i,
+    holdMs: LIBRARY_HOLD_MS,
     isHeldFirst: true,
   },
   { name: 'Vercel AI SDK', commands: [], userAgent: /^ai\//, holdMs: LIBRARY_HOLD_MS },

@@ -35,7 +35,7 @@ function toDenialHeaders(denial: Denial, context: DenialContext): readonly Heade
     ['flyball-origin', 'flyball'],
     ['flyball-reason', denial.reason],
     ['cache-control', 'no-store'],
-    ...toWaitHeaders(denial),
+    ...toWaitHeaders(denial).filter(([name]) => name !== 'retry-after' || !context.form?.omitsRetryAfter),
     ...toLimitHeaders(denial),
     // RFC 9110, 15.5.2 requires a challenge with a 401, although identity comes from the pod and not from a login.
     ...(denial.class === 'UNAUTHENTICATED' ? [['www-authenticate', 'Flyball'] as const] : []),

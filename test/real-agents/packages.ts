@@ -260,7 +260,7 @@ export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
   },
   hermes('OpenAI', 'openai-api', 'gpt-5-mini'),
   hermes('Anthropic', 'anthropic', 'claude-sonnet-4-5'),
-  cline('its own service', 'cline', 'anthropic/claude-sonnet-4-5'),
+  cline('its own service', 'cline', 'claude-sonnet-4-5'),
   cline('Anthropic', 'anthropic', 'claude-sonnet-4-5'),
   {
     ...program(

@@ -12,7 +12,7 @@ export const ANSWER = 'flow gate speed';
 
 /** Some clients name their session with a small model, too. */
 export const MODELS =
-  'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic?claude-*", "gemini-*", "llama*", "text-embedding-*"]}';
+  'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*", "gemini-*", "llama*", "text-embedding-*"]}';
 /** Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines. */
 const DENIAL = /(?:for|by)\s+test\/calls\s+\(/;
 

@@ -18,8 +18,8 @@ const POLICY = policyOf(
   '  restrictedActions: [SendMail]\n',
 );
 
-/** How often the program may be run alone again, to find what varies without Flyball. */
-const MAX_CONTROLS = 2;
+/** How many more runs may show that a difference is due to chance or timing. */
+const MAX_REPEATS = 6;
 
 const MAX_SHOWN = 400;
 
@@ -41,9 +41,12 @@ export async function compareRuns(program: ComparedProgram, path: string): Promi
   let unexplained = differences.filter(
     (difference) => explain(difference) === undefined,
   ) as typeof differences;
-  for (let controls = 0; controls < MAX_CONTROLS && unexplained.length > 0; controls++) {
-    const control = await observe(program, { home, path, isGoverned: false });
-    unexplained = withoutNoise(unexplained, findDifferences(alone.facts, control.facts));
+  for (let round = 0; round < MAX_REPEATS && unexplained.length > 0; round++) {
+    // Runs alone and under Flyball alternate. A difference counts if only the latter show it, and always.
+    const isGoverned = round % 2 === 1;
+    const again = findDifferences(alone.facts, (await observe(program, { home, path, isGoverned })).facts);
+    const others = withoutNoise(unexplained, again);
+    unexplained = isGoverned ? unexplained.filter((difference) => !others.includes(difference)) : others;
   }
   return {
     compared: `requests: ${alone.requests}, files: ${alone.facts.get('file')?.length}`,
@@ -71,7 +74,10 @@ async function observe(
   const calls = removalsOf(program);
   const { internet, ollama, check, close, ...world } = await startWorld(calls, path);
   // Some agents list their working directory in the prompt, so Flyball's state must not be in it.
-  const surroundings = { ...world.surroundings, env: { XDG_STATE_HOME: `${home.path}-state`, ...env } };
+  const surroundings = {
+    ...world.surroundings,
+    env: { XDG_STATE_HOME: `${home.path}-state`, PYTHONHASHSEED: '0', ...env },
+  };
   for (const [name, text] of Object.entries({ 'policy.yaml': POLICY, ...files, ...victimsOf(calls) }))
     home.write(name, text);
   try {

@@ -1,5 +1,6 @@
 // The toolchains of the differential test that install quickly, each with a project that once behaved differently.
 
+import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type ComparedProgram, readNpmVersions, readPythonVersions } from '../packages.ts';
 
@@ -183,7 +184,7 @@ def test_agent():
       flags: AS_UNDER_AN_AGENT,
       answer: 'done',
       env: {
-        GOCACHE: join(FOLDER, 'go-build'),
+        GOCACHE: join(homedir(), '.cache', 'go-build'),
         GOPROXY: 'https://proxy.test',
         XDG_CONFIG_HOME: join(FOLDER, 'config'),
       },

@@ -32,7 +32,7 @@ async function post({ url }: Governed, form: Form, fields: object, headers: obje
     },
     body: JSON.stringify({ ...form.body, ...fields }),
   });
-  return { status: response.status, text: await response.text() };
+  return { status: response.status, wait: response.headers.get('retry-after'), text: await response.text() };
 }
 
 describe.each(Object.values(PLAIN))('$name', (form) => {
@@ -71,9 +71,9 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
     );
     const governed = await start({ policies });
     await ask(governed, 'a');
-    const { status, text } = await ask(governed, 'a');
+    const { status, wait, text } = await ask(governed, 'a');
     const { message } = JSON.parse(text).error;
-    expect([status, message]).toEqual([429, expect.stringMatching(pattern)]);
+    expect([status, wait, message]).toEqual([429, null, expect.stringMatching(pattern)]);
     expect(message.length).toBeLessThanOrEqual(270);
   });
 });
