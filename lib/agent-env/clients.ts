@@ -101,14 +101,15 @@ const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
 const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
 /**
- * For `insufficient_quota` it tells its user to top up the provider's account. It replaces a text of more than 300
- * characters with "API rate limit reached". So it does at Anthropic after any `Retry-After`, which it appends to the JSON.
+ * For `insufficient_quota` it tells its user to top up the provider's account. It shows only "API rate limit reached"
+ * for a text of more than 300 characters, of which it adds 90 itself at Gemini. It does the same at Anthropic after any
+ * `Retry-After`, because it appends that to the JSON before it parses it.
  */
 const NOT_OF_BILLING: DenialForm = {
   ...LONG_WINDOW,
   type: 'rate_limit_error',
   code: 'rate_limit_exceeded',
-  maxLength: 270,
+  maxLength: 210,
   omitsRetryAfter: true,
 };
 

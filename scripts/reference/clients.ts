@@ -107,7 +107,7 @@ function renderSeen(columns: Readonly<Record<string, string>>, folder: string): 
   const cellsOf = ({ cells }: SeenClient): string[] =>
     Object.keys(columns).map((situation) => cells[situation] ?? 'not run');
   const rows = [...Map.groupBy(seen, (client) => cellsOf(client).join('\n'))].map(([cells, clients]) => [
-    clients.map(({ name, version }) => `${name} ${version}`).join('; '),
+    clients.map(({ name, version }) => `${name} ${version}`.trim()).join('; '),
     ...cells.split('\n'),
   ]);
   return table(['clients', ...Object.values(columns)], rows);

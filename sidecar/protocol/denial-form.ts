@@ -71,6 +71,7 @@ function withText(body: DialectBody, { firstWords, maxLength }: DenialForm, deni
   return {
     ...body,
     error: typeof error === 'object' ? { ...error, message: rewrite(error.message) } : `${rewrite(error)}`,
-    message: rewrite(message),
+    // OpenClaw does not look for the text in Ollama's `error`.
+    message: rewrite(message ?? (maxLength && error)),
   };
 }

@@ -1,16 +1,16 @@
 // `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
 
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, statSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
-import { flyball, runWords } from '../flyball.ts';
+import { flyball, nodeCommand, runWords } from '../flyball.ts';
 import { startInternet } from './internet.ts';
 
 const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}';
@@ -223,6 +223,28 @@ it('traces and sign-ins at a model host pass uncounted, also under a limit in do
     urls.map((url) => `POST ${url}`),
     {},
   ]);
+});
+
+it("a call with a ChatGPT sign-in is marked as a subscription's, and its token is not stored", async () => {
+  const state = folderOf({}).path;
+  const script = `await fetch('https://chatgpt.com/backend-api/codex/responses', { method: 'POST', body: '{"model":"gpt-5","input":"hello"}',
+    headers: { 'content-type': 'application/json', authorization: 'Bearer SECRET-TOKEN' } }).then((response) => response.text())`;
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const env = { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile };
+  const flags = ['--state', state, '--decision-log', join(state, 'decisions.jsonl')];
+  const { err } = await flyball(['run', ...ANY_PORTS, ...flags, '--', ...nodeCommand(script)], { env });
+  const { out } = await flyball(['usage', '--since', '2d', '--state', state]);
+  expect([err, out]).toEqual(
+    [0, 1].map(() => expect.stringContaining('at chatgpt is a list-price equivalent')),
+  );
+  expect(internet.requests[0]?.headers.authorization).toBe('Bearer SECRET-TOKEN');
+  const files = readdirSync(state, { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile(),
+  );
+  expect(
+    files.map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1')).join(),
+  ).not.toContain('SECRET');
 });
 
 it('Claude Code on a cloud without a base URL is told of --capture all, and a signed client in Node of nothing', async () => {

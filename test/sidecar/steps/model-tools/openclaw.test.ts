@@ -74,7 +74,7 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
     const { status, wait, text } = await ask(governed, 'a');
     const { message } = JSON.parse(text).error;
     expect([status, wait, message]).toEqual([429, null, expect.stringMatching(pattern)]);
-    expect(message.length).toBeLessThanOrEqual(270);
+    expect(message.length).toBeLessThanOrEqual(210);
   });
 });
 
