@@ -44,16 +44,10 @@ export function planCapture(
   env: NodeJS.ProcessEnv,
   choices: CaptureChoices,
 ): CapturePlan {
-  const { capture, baseUrls, hasUrlInFile, hasUnreadFile } = choices;
+  const { capture, baseUrls } = choices;
   const agent = findAgent(words);
   const runtime = capture === 'off' ? 'unknown' : runtimeOf(words, env, agent !== undefined);
-  const canTrust = runtime !== 'builtin-roots';
-  const wantsKeep =
-    baseUrls === undefined ? agent !== undefined || (hasUnreadFile && canTrust) : baseUrls === 'keep';
-  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known agent
-  // the defaults of 0.3.
-  const needsProxy =
-    wantsKeep || (hasUrlInFile && canTrust) || (agent === undefined && NEEDING_PROXY.has(runtime));
+  const { wantsKeep, needsProxy } = findNeeds(agent !== undefined, runtime, choices);
   const proxyProblem = hasSocksProxy(env) ? 'your proxy is a SOCKS proxy' : choices.proxyProblem;
   const mode = capture ?? (needsProxy && proxyProblem === undefined ? 'all' : 'hooks');
   const allWords = [...words, ...packageScriptOf(words)];
@@ -66,5 +60,20 @@ export function planCapture(
     runtime,
     isNodeConfined: allWords.some((word) => NODE_PERMISSION.test(word)),
     java: mode === 'all' ? findJavaRoots(allWords, env) : undefined,
+  };
+}
+
+function findNeeds(
+  isAgent: boolean,
+  runtime: Runtime,
+  { baseUrls, hasUrlInFile, hasUnreadFile }: CaptureChoices,
+): Record<'wantsKeep' | 'needsProxy', boolean> {
+  const canTrust = runtime !== 'builtin-roots';
+  const wantsKeep = baseUrls === undefined ? isAgent || (hasUnreadFile && canTrust) : baseUrls === 'keep';
+  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known agent
+  // the defaults of 0.3.
+  return {
+    wantsKeep,
+    needsProxy: wantsKeep || (hasUrlInFile && canTrust) || (!isAgent && NEEDING_PROXY.has(runtime)),
   };
 }

@@ -42,8 +42,8 @@ const CHUNK_BYTES = 2 ** 20;
 const MAX_SEARCHED_BYTES = 64 * CHUNK_BYTES;
 const TRUST_VARIABLE = 'SSL_CERT_FILE';
 
-/** These libraries read the trust variable. A program names its libraries at its beginning. */
-const TRUSTING_LIBRARIES = ['libssl.so', 'libcurl.so', 'libruby'];
+/** What a program that reads the trust variable has at its beginning: the name of a library, or Go's ELF note. */
+const TRUSTING_MARKS = ['libssl.so', 'libcurl.so', 'libruby', '\x04\0\0\0Go\0\0'];
 
 /**
  * The runtime of a command that is started in the working directory with this environment. If it `isTrusting`, a binary
@@ -118,9 +118,7 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
     if (!start.includes('\0')) return 'unknown';
     // On other systems, Go and most others verify certificates by the system's store, whatever they mention.
     if (!isTrusting && !start.startsWith('\x7fELF')) return 'builtin-roots';
-    return isTrusting ||
-      TRUSTING_LIBRARIES.some((name) => head.includes(name)) ||
-      namesTrustVariable(fd, chunk)
+    return isTrusting || TRUSTING_MARKS.some((name) => head.includes(name)) || namesTrustVariable(fd, chunk)
       ? 'native'
       : 'builtin-roots';
   } catch {

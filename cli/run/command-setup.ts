@@ -67,39 +67,25 @@ export function setUpCommand(
   const { env } = terminal;
   const { upstreams: named, clientLimits } = settings;
   const isJoined = settings.join !== undefined;
-  const files = readEnvFiles(words, env);
-  // Claude Code shows limits only if the sidecar is its gateway.
-  const addresses = findOwnAddresses(files, { agent: findAgent(words), env, named }).filter(
-    ({ provider }) => !clientLimits || provider !== 'anthropic',
-  );
-  const pipe = findPipe(files);
-  const plan = planCapture(words, env, {
-    capture: settings.capture,
-    baseUrls: clientLimits ? 'override' : settings.baseUrls,
-    hasUrlInFile: addresses.some(({ file }) => file !== undefined),
-    hasUnreadFile: pipe !== undefined,
-    proxyProblem:
-      isJoined && settings.forwardProxy
-        ? '--join is combined with --forward-proxy'
-        : findOwnProxySetting(words, files),
-  });
+  const { addresses, pipe, plan } = examine(words, settings, env);
   const isCaptured = plan.mode !== 'off';
-  let upstreams = named;
-  const clients = CLIENT_SETUPS.map((setUp) => {
-    const client = setUp({ words, terminal, upstreams, isJoined, isCaptured, clientLimits });
-    upstreams = client.upstreams ?? upstreams;
-    return client;
+  const { upstreams, apply } = setUpClients({
+    words,
+    terminal,
+    upstreams: named,
+    isJoined,
+    isCaptured,
+    clientLimits,
   });
   const isSidecar = (url: URL): boolean => isSidecarAt(url, settings.port) || url.pathname.includes('/@');
-  const ofJava = plan.runtime === 'java' && plan.java?.kind === 'found' ? plan.java.file : [];
-  const cas = [settings.podCas ?? [], isCaptured ? findAgentCas(env) : [], ofJava].flat();
-  const further = [...addresses, ...servicesOf(plan.agent)];
   return {
     plan,
     settings: {
       upstreams:
-        isCaptured && !isJoined ? withOwnAddresses(upstreams, further, { named, isSidecar }) : upstreams,
-      podCas: cas.join(':') || undefined,
+        isCaptured && !isJoined
+          ? withOwnAddresses(upstreams, [...addresses, ...servicesOf(plan.agent)], { named, isSidecar })
+          : upstreams,
+      podCas: [settings.podCas ?? [], findCas(plan, env)].flat().join(':') || undefined,
     },
     finish: (governor, capture) => {
       const keeps = (url: URL): boolean => plan.keepsBaseUrls && capture.reaches(url);
@@ -115,16 +101,59 @@ export function setUpCommand(
         ...grpcEnvironment(governor.grpcTarget),
         ...capture.variables,
       };
-      const sidecar = { url: governor.url, capture: capture.mode, keeps };
-      const command = clients.reduce<StartedCommand>((each, { apply }) => apply(each, sidecar), {
-        words,
-        env: governed,
-      });
+      const command = apply({ words, env: governed }, { url: governor.url, capture: capture.mode, keeps });
       // A variable that Flyball has set takes precedence over a file.
       const inUse = addresses.filter(({ variable }) => command.env[variable] === env[variable]);
       return { ...command, ...describeAddresses(inUse, pipe, capture, isJoined) };
     },
   };
+}
+
+/** Finds the command's own base URLs, and the capture that it needs. `pipe` is an env file that cannot be read. */
+function examine(
+  words: readonly string[],
+  { upstreams: named, capture, baseUrls, clientLimits, join, forwardProxy }: SetupSettings,
+  env: NodeJS.ProcessEnv,
+): {
+  readonly addresses: readonly OwnAddress[];
+  readonly pipe: string | undefined;
+  readonly plan: CapturePlan;
+} {
+  const files = readEnvFiles(words, env);
+  // Claude Code shows limits only if the sidecar is its gateway.
+  const addresses = findOwnAddresses(files, { agent: findAgent(words), env, named }).filter(
+    ({ provider }) => !clientLimits || provider !== 'anthropic',
+  );
+  const pipe = findPipe(files);
+  const plan = planCapture(words, env, {
+    capture,
+    baseUrls: clientLimits ? 'override' : baseUrls,
+    hasUrlInFile: addresses.some(({ file }) => file !== undefined),
+    hasUnreadFile: pipe !== undefined,
+    proxyProblem:
+      join && forwardProxy ? '--join is combined with --forward-proxy' : findOwnProxySetting(words, files),
+  });
+  return { addresses, pipe, plan };
+}
+
+/** The setups of all clients as one. Each sees the upstreams that earlier ones have added. */
+const setUpClients: ClientSetup = (request) => {
+  let { upstreams } = request;
+  const clients = CLIENT_SETUPS.map((setUp) => {
+    const client = setUp({ ...request, upstreams });
+    upstreams = client.upstreams ?? upstreams;
+    return client;
+  });
+  return {
+    upstreams,
+    apply: (command, sidecar) => clients.reduce((each, { apply }) => apply(each, sidecar), command),
+  };
+};
+
+/** The files and folders of the CAs that the command trusts; none without capture. */
+function findCas({ mode, runtime, java }: CapturePlan, env: NodeJS.ProcessEnv): readonly string[] {
+  if (mode === 'off') return [];
+  return [...findAgentCas(env), ...(runtime === 'java' && java?.kind === 'found' ? [java.file] : [])];
 }
 
 /** Whether the base URL variables of a provider that the user has not named stay as they are. */

@@ -122,7 +122,7 @@ export const run: Command<typeof TABLE> = {
   table: TABLE,
   run: async (invocation) => {
     const { terminal } = invocation;
-    const problem = usageProblem(invocation) ?? limitsProblem(invocation);
+    const problem = usageProblem(invocation) ?? keepProblem(invocation) ?? limitsProblem(invocation);
     if (problem !== undefined) {
       terminal.err(`flyball run: ${problem}\n`);
       return EXIT.usage;
@@ -160,6 +160,13 @@ export const run: Command<typeof TABLE> = {
   },
 };
 
+function keepProblem({ settings, given }: RunInvocation): string | undefined {
+  if (settings.baseUrls !== 'keep' || (settings.capture !== 'off' && !settings.clientLimits))
+    return undefined;
+  const other = settings.clientLimits ? given.get('clientLimits') : `${given.get('capture')} off`;
+  return `${given.get('baseUrls')}: keep cannot be combined with ${other}`;
+}
+
 function limitsProblem({ settings, terminal }: RunInvocation): string | undefined {
   return settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined;
 }
@@ -175,8 +182,6 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
   if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
     return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
-  if (settings.baseUrls === 'keep' && (settings.capture === 'off' || settings.clientLimits))
-    return `${given.get('baseUrls')}: keep cannot be combined with ${settings.clientLimits ? given.get('clientLimits') : `${given.get('capture')} off`}`;
   // An empty variable is more likely a mistake in a script than the wish to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)

@@ -98,24 +98,23 @@ export async function startInternet({
     }),
   });
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
-    const host = String(request.headers[':authority'] ?? request.headers.host);
+    const host = hostOf(request);
     const path = toMockPath(request);
     const document = CHATGPT_DOCUMENTS[host + path.replace(/\?.*/, '')];
     seen.push(`${request.method} ${host}${request.url}`);
-    requests.push(record(host, request));
+    requests.push(record(request));
     if (host === BEDROCK) bedrock.serve(request, response);
     else if (host === 'tools.test') tools(request, response);
     else if (document)
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(document));
-    else if (/\/v1(?:alpha|beta)?\//.test(path) && host !== 'other.test' && HOSTS.includes(host))
-      void relay(provider.url + path, request, response);
+    else if (isAtProvider(host, path)) void relay(provider.url + path, request, response);
     else if (hasEveryHost && host !== 'other.test')
       request.once('end', () => response.writeHead(404).end('{}'));
     else void echo(request, response);
   };
   hosts.on('request', serve as never).on('upgrade', (request: IncomingMessage, socket: Socket) => {
     seen.push(`UPGRADE ${request.headers.host}${request.url}`);
-    requests.push(record(String(request.headers.host), request));
+    requests.push(record(request));
     const far = connect(Number(new URL(provider.url).port), '127.0.0.1');
     const lines = Object.entries(request.headers).map(([name, value]) => `${name}: ${value}\r\n`);
     far.write(`GET ${toMockPath(request)} HTTP/1.1\r\n${lines.join('')}\r\n`);
@@ -163,6 +162,14 @@ function readPair({ certFile, keyFile }: Certificate) {
   return { cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }
 
+function hostOf({ headers }: IncomingMessage): string {
+  return String(headers[':authority'] ?? headers.host);
+}
+
+function isAtProvider(host: string, path: string): boolean {
+  return /\/v1(?:alpha|beta)?\//.test(path) && host !== 'other.test' && HOSTS.includes(host);
+}
+
 function toMockPath({ url = '' }: IncomingMessage): string {
   return url.replace(AS_V1, '/v1');
 }
@@ -172,9 +179,9 @@ function decode({ headers }: IncomingMessage, body: Buffer): Buffer {
 }
 
 /** The body is filled in when it has arrived. */
-function record(host: string, request: IncomingMessage): ReceivedRequest {
+function record(request: IncomingMessage): ReceivedRequest {
   const { method = '', url, headers } = request;
-  const received: ReceivedRequest = { method, url: host + url, headers, body: Buffer.alloc(0) };
+  const received: ReceivedRequest = { method, url: hostOf(request) + url, headers, body: Buffer.alloc(0) };
   const chunks: Buffer[] = [];
   request.on('data', (chunk: Buffer) => chunks.push(Buffer.from(chunk)));
   request.once('end', () => {
