@@ -17,14 +17,14 @@ import { HOOK_SOURCES, writeHookFolder } from '../../sidecar/front-ends/capture/
 import { hostOf, portOf } from '../../sidecar/front-ends/forward-proxy/destination.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import type { Terminal } from '../command/command.ts';
-import type { CapturePlan } from './capture-plan.ts';
 import { findSystemRoots, hasSocksProxy, proxyOf } from './capture-setting.ts';
+import type { CommandPlan } from './command-plan.ts';
 import { findNpmNodeOptions, type Runtime } from './command-runtime.ts';
 import { openHookFolder } from './temporary-hook-folder.ts';
 
 export type CommandCapture = {
   /** What is really captured, which may be less than was planned. */
-  readonly mode: CapturePlan['mode'];
+  readonly mode: CommandPlan['mode'];
   /** What to add to the command's environment. */
   readonly variables: NodeJS.ProcessEnv;
   /** Each is one sentence. */
@@ -58,7 +58,7 @@ const NO_CAPTURE: CommandCapture = {
 
 /** Never throws: a command can run without capture. */
 export function captureCommand(
-  plan: CapturePlan,
+  plan: CommandPlan,
   opened: Captured | undefined,
   { env, err }: Terminal,
 ): CommandCapture {
@@ -89,7 +89,7 @@ export function captureCommand(
 }
 
 function describePlan(
-  { runtime, agent, keepsBaseUrls }: CapturePlan,
+  { runtime, agent, keepsBaseUrls }: CommandPlan,
   mode: Captured['mode'],
 ): readonly string[] {
   const cause = mode === 'all' ? WHY_UNHOOKED[runtime] : undefined;
@@ -109,7 +109,7 @@ function describeUnwritable(error: unknown): string {
 /** The hooks reach every captured address. The proxy reaches those with TLS that NO_PROXY does not exempt. */
 function isReached(
   url: URL,
-  { runtime, agent, java }: CapturePlan,
+  { runtime, agent, java }: CommandPlan,
   env: NodeJS.ProcessEnv,
   { mode, addresses }: Captured,
 ): boolean {
@@ -122,7 +122,7 @@ function isReached(
   return mode === 'all' && url.protocol === 'https:' && !isInNoProxy(host, port, directHosts(env).no_proxy);
 }
 
-function findHookGaps({ runtime, proxyProblem }: CapturePlan, env: NodeJS.ProcessEnv): readonly string[] {
+function findHookGaps({ runtime, proxyProblem }: CommandPlan, env: NodeJS.ProcessEnv): readonly string[] {
   if (/^(?!http:)\w+:\/\//i.test(proxyOf(env)))
     return ['calls through your proxy are not captured, because its URL does not begin with http://'];
   if (proxyProblem !== undefined)
@@ -136,7 +136,7 @@ function findHookGaps({ runtime, proxyProblem }: CapturePlan, env: NodeJS.Proces
 }
 
 function findProxyGaps(
-  { runtime, java }: CapturePlan,
+  { runtime, java }: CommandPlan,
   env: NodeJS.ProcessEnv,
   { names }: Captured,
 ): readonly string[] {
@@ -154,7 +154,7 @@ function findProxyGaps(
 }
 
 /** The hooks of an outer run are left out: they still capture the calls of this run's sidecar. */
-function toHookVariables(plan: CapturePlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
+function toHookVariables(plan: CommandPlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
   const nodeHook = plan.isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
   const ofNpm = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
@@ -167,7 +167,7 @@ function toHookVariables(plan: CapturePlan, env: NodeJS.ProcessEnv, folder: stri
 }
 
 function toProxyVariables(
-  plan: CapturePlan,
+  plan: CommandPlan,
   env: NodeJS.ProcessEnv,
   folder: string,
   port: number,
@@ -184,7 +184,7 @@ function toProxyVariables(
 }
 
 /** A command without base URLs may start npm later. */
-function mayLoseNodeHook({ runtime, keepsBaseUrls }: CapturePlan, env: NodeJS.ProcessEnv): boolean {
+function mayLoseNodeHook({ runtime, keepsBaseUrls }: CommandPlan, env: NodeJS.ProcessEnv): boolean {
   return runtime === 'unhooked-node' || (keepsBaseUrls && findNpmNodeOptions(env) !== undefined);
 }
 
@@ -193,14 +193,14 @@ function directHosts(env: NodeJS.ProcessEnv): Record<'NO_PROXY' | 'no_proxy', st
   return { NO_PROXY: withDirectHosts(NO_PROXY), no_proxy: withDirectHosts(no_proxy) };
 }
 
-function trustVariablesOf({ runtime }: CapturePlan, env: NodeJS.ProcessEnv): readonly TrustVariable[] {
+function trustVariablesOf({ runtime }: CommandPlan, env: NodeJS.ProcessEnv): readonly TrustVariable[] {
   // Without the hooks, requests and boto3 trust only their own roots.
   const ofPython = runtime === 'unhooked-python' ? (['REQUESTS_CA_BUNDLE'] as const) : [];
   return [...new Set([...trustVariables(env), ...ofPython])];
 }
 
 function readTrustedRoots(
-  plan: CapturePlan,
+  plan: CommandPlan,
   env: NodeJS.ProcessEnv,
 ): ReadonlyMap<TrustVariable | 'java', readonly string[]> {
   const ofJava = plan.java?.kind === 'found' ? [['java', plan.java.certificates] as const] : [];

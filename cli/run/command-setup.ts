@@ -3,8 +3,8 @@
 import type { BaseUrlMode, NamedUpstreams, ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import type { CommandCapture } from '../capture/capture-command.ts';
-import { type CapturePlan, planCapture } from '../capture/capture-plan.ts';
 import { type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
+import { type CommandPlan, planCommand } from '../capture/command-plan.ts';
 import { findAgent } from '../capture/started-program.ts';
 import type { Terminal } from '../command/command.ts';
 import {
@@ -48,7 +48,7 @@ type SetupSettings = {
 type Governor = Extract<CommandGovernor, { kind: 'found' }>;
 
 export type CommandSetup = {
-  readonly plan: CapturePlan;
+  readonly plan: CommandPlan;
   /** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
   /** The command as it is started, and what to tell the user about its base URLs. */
@@ -117,7 +117,7 @@ function examine(
 ): {
   readonly addresses: readonly OwnAddress[];
   readonly pipe: string | undefined;
-  readonly plan: CapturePlan;
+  readonly plan: CommandPlan;
 } {
   const files = readEnvFiles(words, env);
   // Claude Code shows limits only if the sidecar is its gateway.
@@ -125,7 +125,7 @@ function examine(
     ({ provider }) => !clientLimits || provider !== 'anthropic',
   );
   const pipe = findPipe(files);
-  const plan = planCapture(words, env, {
+  const plan = planCommand(words, env, {
     capture,
     baseUrls: clientLimits ? 'override' : baseUrls,
     hasUrlInFile: addresses.some(({ file }) => file !== undefined),
@@ -151,7 +151,7 @@ const setUpClients: ClientSetup = (request) => {
 };
 
 /** The files and folders of the CAs that the command trusts; none without capture. */
-function findCas({ mode, runtime, java }: CapturePlan, env: NodeJS.ProcessEnv): readonly string[] {
+function findCas({ mode, runtime, java }: CommandPlan, env: NodeJS.ProcessEnv): readonly string[] {
   if (mode === 'off') return [];
   return [...findAgentCas(env), ...(runtime === 'java' && java?.kind === 'found' ? [java.file] : [])];
 }

@@ -1,7 +1,7 @@
 // One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
 
 import { existsSync, symlinkSync } from 'node:fs';
-import { planCapture } from '../../../cli/capture/capture-plan.ts';
+import { planCommand } from '../../../cli/capture/command-plan.ts';
 import { toUsd } from '../../../core/call/usd.ts';
 import { say, type ToolCall } from '../../../examples/provider/script/script.ts';
 import type { CaptureSituation } from '../../../scripts/reference/clients.ts';
@@ -124,7 +124,7 @@ function primedAsItself(command: readonly string[], home: Folder): [readonly str
     hasUnreadFile: false,
     proxyProblem: undefined,
   };
-  const { mode, agent } = planCapture(command, process.env, choices);
+  const { mode, agent } = planCommand(command, process.env, choices);
   const [name] = agent?.commands ?? [];
   if (name === undefined) return [primed(command), ['--capture', mode]];
   symlinkSync('/bin/sh', home.pathOf(name));

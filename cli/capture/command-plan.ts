@@ -7,7 +7,7 @@ import { NODE_PERMISSION, type Runtime, runtimeOf } from './command-runtime.ts';
 import { findJavaRoots, type JavaRoots } from './java-roots.ts';
 import { findAgent, packageScriptOf } from './started-program.ts';
 
-export type CapturePlan = {
+export type CommandPlan = {
   readonly mode: CaptureMode;
   /** The user has not chosen the mode. */
   readonly isDefault: boolean;
@@ -39,11 +39,11 @@ export type CaptureChoices = {
 const NEEDING_PROXY: ReadonlySet<Runtime> = new Set(['unhooked-node', 'unhooked-python', 'java', 'native']);
 
 /** The plan for the command of these words. */
-export function planCapture(
+export function planCommand(
   words: readonly string[],
   env: NodeJS.ProcessEnv,
   choices: CaptureChoices,
-): CapturePlan {
+): CommandPlan {
   const { capture, baseUrls } = choices;
   const agent = findAgent(words);
   const runtime = capture === 'off' ? 'unknown' : runtimeOf(words, env, agent !== undefined);

@@ -2,7 +2,7 @@
 
 import { chmodSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { type CaptureChoices, planCapture } from '../../../cli/capture/capture-plan.ts';
+import { type CaptureChoices, planCommand } from '../../../cli/capture/command-plan.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
 const PROGRAMS = {
@@ -27,7 +27,7 @@ function plan(line: string, choices: Partial<CaptureChoices> = {}, env = {}) {
     hasUnreadFile: false,
     proxyProblem: undefined,
   };
-  const { mode, keepsBaseUrls } = planCapture(
+  const { mode, keepsBaseUrls } = planCommand(
     line.split(' '),
     { PATH: bin.path, ...env },
     { ...usual, ...choices },
