@@ -2,7 +2,6 @@
 
 import { providerOf } from '../../lib/agent-env/base-urls.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { toProxyUrl } from './proxy-dispatcher.ts';
 import type { UpstreamTable } from './upstream-table.ts';
 
 /** A sidecar rejects a request with any other Host header. */
@@ -13,20 +12,15 @@ export function isSidecarAt(url: URL | null, port: number): boolean {
   return url?.protocol === 'http:' && OWN_HOSTS.includes(url.hostname) && Number(url.port || 80) === port;
 }
 
-/** Throws a Problem (INVALID) if an upstream or the proxy is the sidecar at `port`. */
-export function checkNoLoop({ upstreams, providers, options: { proxy } }: UpstreamTable, port: number): void {
-  const own = `this sidecar itself (port ${port})`;
+/** Throws a Problem (INVALID) if an upstream is the sidecar at `port`. */
+export function checkNoLoop({ upstreams, providers }: UpstreamTable, port: number): void {
   for (const [name, { origin }] of upstreams) {
     if (!isSidecarAt(URL.parse(origin), port)) continue;
     const variables = providerOf(providers, name)?.baseUrlVariables.join(' and ');
     const fix = variables ? `unset ${variables} for this command, or give` : 'give';
     throw new Problem(
       'INVALID',
-      `the upstream ${name} is ${own}: ${fix} --upstream ${name}=URL with its real address`,
+      `the upstream ${name} is this sidecar itself (port ${port}): ${fix} --upstream ${name}=URL with its real address`,
     );
   }
-  if (
-    [proxy?.httpsProxy, proxy?.httpProxy].some((url) => url && isSidecarAt(URL.parse(toProxyUrl(url)), port))
-  )
-    throw new Problem('INVALID', `the proxy is ${own}: unset HTTP_PROXY and HTTPS_PROXY for this command`);
 }

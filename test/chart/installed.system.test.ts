@@ -138,6 +138,7 @@ describe('a namespace that enforces', () => {
     capture: 'all',
     awsSigning: 'any',
     cpuLimit: '1',
+    baseUrls: 'keep',
   };
   // An annotation that has no value here is not valid, so that none is forgotten.
   const annotations = Object.fromEntries(
