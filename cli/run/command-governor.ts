@@ -98,12 +98,12 @@ async function joinSidecar(
   const { forwardProxy } = settings;
   const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy, server });
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-  const { usage, providers, warnings, upstreams } = result.joined;
+  const { usage, providers, warnings, upstreams, catalog } = result.joined;
   const hosts = new Set(providers.map(({ name }) => URL.parse(upstreams[name] ?? '')?.host));
   const route = `flyball: prompts, answers and API keys pass through ${server?.origin}, and go on to ${[...hosts].join(', ')}\n`;
   const run = `run-${randomBytes(8).toString('hex')}`;
   const url = agentUrl(base.origin, agent, run);
-  const joined = { url: new URL(url), upstreams, isLocal: server === undefined };
+  const joined = { url: new URL(url), upstreams, catalog, isLocal: server === undefined };
   const context = {
     settings,
     clock: createClock(),

@@ -20,13 +20,7 @@ import { liteLlm } from './clients/gemini-api-base.ts';
 import { geminiCli } from './clients/gemini-cli.ts';
 import type { CommandGovernor } from './command-governor.ts';
 import { findOwnProxySetting, findPipe, readEnvFiles } from './env-files.ts';
-import {
-  describeUncaptured,
-  findOwnAddresses,
-  type OwnAddress,
-  servicesOf,
-  withOwnAddresses,
-} from './own-addresses.ts';
+import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
 
 /** In order: Gemini CLI removes a variable that LiteLLM's setup reads. */
 const CLIENT_SETUPS: readonly ClientSetup[] = [codex, liteLlm, geminiCli, claudeCode];
@@ -82,9 +76,7 @@ export function setUpCommand(
     plan,
     settings: {
       upstreams:
-        isCaptured && !isJoined
-          ? withOwnAddresses(upstreams, [...addresses, ...servicesOf(plan.agent)], { named, isSidecar })
-          : upstreams,
+        isCaptured && !isJoined ? withOwnAddresses(upstreams, addresses, { named, isSidecar }) : upstreams,
       podCas: [settings.podCas ?? [], findCas(plan, env)].flat().join(':') || undefined,
     },
     finish: (governor, capture) => {

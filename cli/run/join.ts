@@ -76,6 +76,7 @@ export type JoinedSidecar = {
   readonly providers: readonly ProviderAddress[];
   /** Where it forwards calls, by the name of the upstream. */
   readonly upstreams: AboutView['upstreams'];
+  readonly catalog: AboutView['catalog'];
   /** One line for each other provider that the command uses. */
   readonly warnings: string;
   /**
@@ -147,10 +148,10 @@ export async function join(
     .filter((provider) => !isServed(provider))
     .map(({ name }) => describeUnserved(name, own.urls.get(name)))
     .join('');
-  const { upstreams } = about;
+  const { upstreams, catalog } = about;
   return {
     kind: 'joined',
-    joined: { providers, upstreams, warnings, usage: () => usageSince(asAgent, before) },
+    joined: { providers, upstreams, catalog, warnings, usage: () => usageSince(asAgent, before) },
   };
 }
 

@@ -1,5 +1,4 @@
-// The base URLs that a command may find by itself: in env files, in variables that only one client reads, and in an
-// agent's defaults.
+// The base URLs that a command may find by itself: in env files, and in variables that only one client reads.
 //
 // Invariant: such a URL never becomes a provider's upstream, because a program that does not read it must not have its
 // key sent there. It gets a further address of the provider, and so its host is captured.
@@ -61,13 +60,6 @@ export function findOwnAddresses(
     ...find(undefined, env, Object.entries(agent?.baseUrlVariables ?? {})),
     ...files.flatMap(({ path, variables }) => find(path, variables, VARIABLES)),
   ];
-}
-
-/** The services that an agent calls by default. */
-export function servicesOf(agent: Client | undefined): readonly Address[] {
-  return Object.entries(agent?.services ?? {}).flatMap(([provider, urls]) =>
-    urls.map((url) => ({ provider, url: new URL(url) })),
-  );
 }
 
 /**

@@ -1,6 +1,7 @@
 // The environment of a governed command. Its base URLs point at the sidecar, and their earlier values become the
 // upstreams.
 
+import { catalogApisAt } from '../../core/providers/hosts.ts';
 import {
   type AwsDoubt,
   addressOf,
@@ -20,9 +21,9 @@ import { knownEnvironments } from '../../lib/agent-env/container-variables.ts';
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { BUILT_IN_PROVIDERS, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 
-const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
+const URL_VARIABLES = BUILT_IN_PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
   ...baseUrlVariables,
   ...(derivedUrl?.variables ?? []),
 ]);
@@ -40,7 +41,7 @@ export type OwnUpstreams =
 export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   const urls = new Map<string, URL>();
   const problems: string[] = [];
-  for (const provider of PROVIDERS) {
+  for (const provider of BUILT_IN_PROVIDERS) {
     const found = urlOf(provider, env);
     if (found.kind === 'valid') urls.set(provider.name, found.url);
     else if (found.kind === 'invalid' && provider.usedIfSet === undefined) problems.push(found.problem);
@@ -72,7 +73,7 @@ export function describeUnclearProviders(
   named?: NamedUpstreams,
   reach: Reach = 'off',
 ): string {
-  const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
+  const unnamed = providersBeside(BUILT_IN_PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const hasAwsEndpoint = PROVIDERS.some(
     ({ name, keyVariable, baseUrlVariables }) =>
       keyVariable === BEDROCK_KEY && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
@@ -90,9 +91,12 @@ export function describeUnclearProviders(
 
 /** One warning line for each upstream that has the name of a provider, but not its API. */
 export function describePlainUpstreams(named: NamedUpstreams | undefined): string {
-  const plain = PROVIDERS.filter(
-    ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
-  );
+  const plain = PROVIDERS.filter(({ name, usedIfSet, catalog }) => {
+    const url = named?.get(name);
+    if (!usedIfSet || url === undefined || url.api) return false;
+    // The catalog has names such as `echo`, which at any other host are a coincidence.
+    return catalog === undefined || catalogApisAt(url.hostname).length > 0;
+  });
   const hints = plain.map(
     ({ name }) =>
       `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,

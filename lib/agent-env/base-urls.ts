@@ -1,5 +1,6 @@
 // The base URL variables that point an agent to its sidecar, and the provider addresses behind them.
 
+import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { UpstreamUrl } from '../runtime/name-parsers.ts';
 
 /** A provider whose base URL the sidecar overrides. */
@@ -246,7 +247,14 @@ export function upstreamProblem(
   const names = providers.map((each) => each.name);
   return names.includes(url.api)
     ? undefined
-    : `the upstream ${name} has the unknown API "${url.api}": write one of ${names.join(', ')}`;
+    : `the upstream ${name} has the unknown API "${url.api}": ${suggestProvider(url.api, names)}`;
+}
+
+/** Says what to write in place of a name that is not one of `names`. */
+export function suggestProvider(written: string, names: readonly string[]): string {
+  const nearest = didYouMean(written, names);
+  const guess = nearest === undefined ? '' : `did you mean "${nearest}"? Otherwise `;
+  return `${guess}write openai, anthropic or another name from docs/reference/providers.md`;
 }
 
 /** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */

@@ -20,8 +20,6 @@ export type Client = {
   readonly envFiles?: readonly string[];
   /** Its own variables for a base URL, each with the provider whose API is there. */
   readonly baseUrlVariables?: Readonly<Record<string, string>>;
-  /** The base URLs of its maker's service, which it calls by default, by the provider whose API is there. */
-  readonly services?: Readonly<Record<string, readonly string[]>>;
   /** For each cloud that it can call: the variable that selects it, and that of its base URL. */
   readonly clouds?: Readonly<Record<string, readonly [selector: string, baseUrl: string]>>;
   /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
@@ -183,10 +181,6 @@ export const CLAUDE_CODE: Client = {
   },
 };
 
-const COPILOT_HOSTS = ['', 'individual.', 'business.', 'enterprise.'].map(
-  (plan) => `https://api.${plan}githubcopilot.com`,
-);
-
 export const CLIENTS: readonly Client[] = [
   CODEX,
   GEMINI_CLI,
@@ -194,7 +188,6 @@ export const CLIENTS: readonly Client[] = [
   {
     name: 'Cline',
     commands: ['cline'],
-    services: { openai: ['https://api.cline.bot/api/v1'] },
     lead: 'Cline reads no base URL variable: capture its calls with the mode all',
   },
   {
@@ -207,7 +200,6 @@ export const CLIENTS: readonly Client[] = [
     // After a 403 it says that authentication failed, and drops the text.
     denials: { FORBIDDEN: { status: 400 } },
     baseUrlVariables: { COPILOT_PROVIDER_BASE_URL: 'openai' },
-    services: { openai: COPILOT_HOSTS, anthropic: COPILOT_HOSTS },
     lead: 'Copilot CLI reads no base URL variable of an SDK: capture its calls with the mode all',
   },
   {
@@ -218,7 +210,6 @@ export const CLIENTS: readonly Client[] = [
       text: Buffer.from('You run on Hermes Agent'),
     },
     envFiles: ['.env', '~/.hermes/.env'],
-    services: { openai: ['https://inference-api.nousresearch.com/v1'] },
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED, FORBIDDEN: NOT_RETRIED },
   },
   { name: 'pi', commands: ['pi', '@mariozechner/pi-coding-agent'] },
@@ -226,7 +217,6 @@ export const CLIENTS: readonly Client[] = [
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
     userAgent: /^opencode\//,
-    services: { openai: ['https://opencode.ai/zen/v1'], anthropic: ['https://opencode.ai/zen'] },
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
@@ -237,14 +227,6 @@ export const CLIENTS: readonly Client[] = [
     commands: ['qwen', '@qwen-code/qwen-code'],
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
-    services: {
-      openai: [
-        ...['dashscope', 'dashscope-intl', 'dashscope-us'].map(
-          (name) => `https://${name}.aliyuncs.com/compatible-mode/v1`,
-        ),
-        ...['coding', 'coding-intl'].map((name) => `https://${name}.dashscope.aliyuncs.com/v1`),
-      ],
-    },
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },

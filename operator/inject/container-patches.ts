@@ -1,6 +1,8 @@
 // Leads the containers of a pod to its sidecar, each by the addresses that forward to where its calls went before.
 
 import { isDeepStrictEqual } from 'node:util';
+import { catalogApisAt } from '../../core/providers/hosts.ts';
+import { GOVERNED_CATALOG } from '../../core/providers/names.ts';
 import {
   addressOf,
   isOverriddenUnnamed,
@@ -88,7 +90,11 @@ export function patchContainers(
     return {
       patch: capture ? withHooks(path, container, capture, patch) : patch,
       ungoverned: [...warnings, ...[proxied, native].flatMap((each) => each?.warnings ?? [])],
-      warnings: [...governed.warnings, ...describeUnnamedAws(container, providers, podKeys)],
+      warnings: [
+        ...governed.warnings,
+        ...describeUnnamedAws(container, providers, podKeys),
+        ...describeUncapturedProviders(container, podKeys),
+      ],
     };
   });
   return {
@@ -152,6 +158,19 @@ function describeUnnamedAws(
   return name === undefined
     ? []
     : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
+}
+
+/** Warns of a container that has the key of a provider of the catalog, whose calls no base URL variable redirects. */
+function describeUncapturedProviders(container: Container, { capture, upstreams }: PodChoices): string[] {
+  if (capture !== undefined) return [];
+  const variables = namedVariables(container);
+  const named = [...(upstreams?.values() ?? [])].flatMap(({ hostname }) => catalogApisAt(hostname));
+  return Object.keys(variables).flatMap((variable) => {
+    const owners = GOVERNED_CATALOG.filter(({ keys }) => keys?.includes(variable));
+    if (owners.length === 0 || named.some(({ provider }) => owners.includes(provider))) return [];
+    const name = owners.map((each) => each.name).toSorted((a, b) => a.length - b.length)[0];
+    return `the container ${container.name} sets ${variable}, and its direct calls to ${name} are not governed; add the annotation ${POD_KEYS.capture.key}: hooks, or call $FLYBALL_URL/${name}`;
+  });
 }
 
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */

@@ -5,6 +5,7 @@ import {
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
+  suggestProvider,
   upstreamProblem,
 } from '../../lib/agent-env/base-urls.ts';
 import { type AgentNames, agentNamesOf } from './agent-name.ts';
@@ -156,8 +157,9 @@ function findUnknownProvider(
   providers: readonly ProviderAddress[],
 ): Injection | undefined {
   const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
-  if ([...keys.keys()].every((name) => names.includes(name))) return undefined;
-  const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; write one of ${names.join(', ')}`;
+  const unknown = [...keys.keys()].find((name) => !names.includes(name));
+  if (unknown === undefined) return undefined;
+  const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; ${suggestProvider(unknown, names)}`;
   return { kind: 'refused', problem };
 }
 

@@ -9,6 +9,7 @@ export const LATE_MODULES = {
   pino: 'pino',
   'published-prices': 'core/prices/list/published-data.ts',
   'overlay-prices': 'core/prices/list/overlay-data.ts',
+  'catalog-prices': 'core/prices/list/catalog-data.ts',
 };
 
 /** By the text with which the sources import it, the entry of a late module. A file is imported from its own folder. */

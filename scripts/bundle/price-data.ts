@@ -8,11 +8,11 @@ const LICENSES_PAGE = 'docs/reference/third-party-licenses.md';
 
 const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
 
-/** Bundles each provider's prices as a getter that parses them. A sidecar uses few of the 500 KB. */
+/** Bundles each provider's prices as a getter that parses them. A sidecar uses few of them. */
 export const LAZY_PRICES: Plugin = {
   name: 'lazy-prices',
   load: {
-    filter: { id: /core\/prices\/data\/(?:published|overlays)\.json$/ },
+    filter: { id: /core\/prices\/data\/(?:published|overlays|catalog)\.json$/ },
     handler(file) {
       const getters = Object.entries(JSON.parse(readFileSync(file, 'utf8'))).map(([id, value]) => {
         // A template literal needs no escapes for the many quotes of JSON.

@@ -3,8 +3,14 @@
 # Prices change: update the list before a release. Needs Python with pip.
 .PHONY: prices
 prices: node_modules/.installed ## update the built-in price list from published price lists
-	python3 scripts/renew-prices.py core/prices/data
+	python3 -B scripts/catalogs/renew_prices.py core/prices/data
 	vitest run test/core/prices
+
+# It prints each host and key variable that changed. Review them: the table decides whose TLS connections are opened.
+.PHONY: providers
+providers: node_modules/.installed .cache/clients/.installed ## update the provider table and its prices from public catalogs
+	python3 -B scripts/catalogs/renew_providers.py .cache/clients
+	vitest run test/core/providers test/core/prices
 
 .PHONY: image
 image: node_modules/.installed ## build the container image as flyball.tar, with the name and tag that the chart uses; needs no Docker

@@ -7,6 +7,7 @@ import type { Sections } from './markdown.ts';
 import { METRIC_SECTIONS } from './metrics.ts';
 import { POD_SECTIONS } from './pods.ts';
 import { POLICY_SECTIONS } from './policy.ts';
+import { PROVIDER_SECTIONS } from './providers.ts';
 import { ROUTE_SECTIONS } from './routes.ts';
 import { SDK_SECTIONS } from './sdks.ts';
 
@@ -16,5 +17,6 @@ export const PAGES: Readonly<Record<string, Sections>> = {
   'metrics.md': METRIC_SECTIONS,
   'pods.md': POD_SECTIONS,
   'policy.md': POLICY_SECTIONS,
+  'providers.md': PROVIDER_SECTIONS,
   'routes.md': ROUTE_SECTIONS,
 };

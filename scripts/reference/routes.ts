@@ -1,6 +1,6 @@
 // The tables of docs/reference/routes.md: what the sidecar does with each paid route of each provider.
 
-import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
+import { BUILT_IN_PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
 import { routeOf } from '../../sidecar/protocol/route.ts';
 import { type SocketKind, socketKindOf } from '../../sidecar/protocol/socket-kind.ts';
 import { UNMETERED_ROUTES, unmeteredRouteAt } from '../../sidecar/protocol/unmetered-routes.ts';
@@ -17,7 +17,7 @@ export const ROUTE_SECTIONS: Sections = {
     ['kind', 'the denial says'],
     UNMETERED_ROUTES.map(({ name, why }) => [name, why]),
   ),
-  providers: PROVIDERS.flatMap(renderProvider).join('\n\n'),
+  providers: BUILT_IN_PROVIDERS.flatMap(renderProvider).join('\n\n'),
 };
 
 /** Throws for a provider without routes, or a denial without a reason. */

@@ -1,31 +1,32 @@
-// The model providers. Each has a row in `PROVIDERS` and a folder that implements its API.
+// The model providers. One that speaks OpenAI's or Anthropic's API is a row of the generated catalog, and needs no code:
+// see "Add a provider" in CONTRIBUTING.md.
 //
-// To add a provider NAME:
+// To add a provider NAME with an API of its own:
 // 1. Write the folder sidecar/protocol/NAME/, which exports a `Protocol` (see protocol.ts for the file names):
 //    - `route` maps each paid path to an `Endpoint`.
 //    - `toDenialResponse` renders a denial in the API's error format.
 //    - Each `Endpoint` has `parseRequest` (model, output cap, input size) and `createUsageReader` (tokens used).
 //    - Optional: `tools` for rules on the model's tool calls, and `turns` to detect runaways in a conversation.
 //    test/sidecar/protocol/parrot/protocol.ts is a complete example in one file.
-// 2. Add a row to `PROVIDERS`. The sidecar's routes, and the variables that `flyball run` and pod injection set, come
-//    from this row. Give it `usedIfSet`, so that agents that do not use it keep their environment. With steps 1 and 2,
-//    request and token limits work.
-// 3. Add prices: list the provider in `LISTS` in scripts/renew-prices.py, run `make prices`, and set `sellerAt`.
-//    Under a USD limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
-// 4. Add its error format to `renderDialects` in scripts/reference/errors.ts, for docs/reference/errors.md.
-// 5. Add its name where providers are listed by hand, and then run `make generate`:
-//    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
-//    - `PROVIDER_NAMES` in core/policy/rules/text-rules.ts, which reports a name in the wrong case
-//    - its row in docs/guides/agents-and-providers.md#providers
-//    - its rate limit headers, if it has its own, in sidecar/steps/adaptive/target-answer.ts
-//    - its routes in scripts/sdk-routes.ts, for docs/reference/routes.md
+// 2. Add a row to `BUILT_IN_PROVIDERS`. The sidecar's routes, and the variables that `flyball run` and pod injection set,
+//    come from this row. Give it `usedIfSet`, so that agents that do not use it keep their environment. With steps 1 and
+//    2, request and token limits work.
+// 3. Add its hosts and its name to core/providers/.
+// 4. Add prices: list the provider in `LISTS` in scripts/catalogs/renew_prices.py, run `make prices`, and set `sellerAt`.
+// 5. Add these, and then run `make generate`:
+//    - its error format, to `renderDialects` in scripts/reference/errors.ts
+//    - its rate limit headers, if it has its own, to sidecar/steps/adaptive/target-answer.ts
+//    - its routes, to scripts/sdk-routes.ts
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
+import type { CatalogProvider } from '../../core/providers/catalog.ts';
+import { GOVERNED_CATALOG } from '../../core/providers/names.ts';
 import { GOOGLE_ENDING, type ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
 import { azure } from './azure/protocol.ts';
 import { bedrock } from './bedrock/protocol.ts';
+import { catalogProtocol } from './catalog/protocol.ts';
 import { compatible } from './compatible/protocol.ts';
 import { FREE_POSTS as geminiFreePosts } from './gemini/free-posts.ts';
 import { gemini } from './gemini/protocol.ts';
@@ -46,9 +47,9 @@ export type Provider = ProviderAddress &
     /** The networks, in CIDR notation, in which only this provider receives calls. Absent if it publishes none. */
     readonly ownNetworks?: readonly string[];
     /** A subscription pays for its calls, so their dollars are list-price equivalents. */
-    readonly isSubscription?: true;
-    /** The hosts beside that of `url` at which it sells calls, and the path of a base URL there. */
-    readonly otherHosts?: { readonly pattern: RegExp; readonly path: string };
+    readonly isSubscription?: boolean;
+    /** Its row, if it comes from the catalog. It then has no `url`: see sidecar/upstream/catalog-upstreams.ts. */
+    readonly catalog?: CatalogProvider;
   };
 
 /** In `sessionNames`, stands for the session field of the body. */
@@ -85,12 +86,6 @@ const AT_AWS = {
   ...STAINLESS,
 } as const;
 
-/** A region of AWS and a domain of its partition, also for a VPC endpoint. The name of an S3 bucket is before neither. */
-const IN_AWS_REGION = String.raw`\.(?!s3)[a-z-]+-\d+\.(?:vpce\.)?(?:api\.aws|(?:amazonaws|api\.amazonwebservices)\.(?:com|com\.cn|eu))$`;
-
-const AZURE_HOSTS =
-  /\.(?:(?:openai|cognitiveservices|(?:services|models)\.ai)\.azure|api\.cognitive\.microsoft)\.(?:com|us|cn)$/;
-
 /** What the servers that are compatible with OpenAI's API have in common. */
 const COMPATIBLE = {
   isVersionInBaseUrl: false,
@@ -114,7 +109,8 @@ const VERTEX = {
   protocol: vertex,
 } as const;
 
-export const PROVIDERS: readonly Provider[] = [
+/** The providers that have code of their own. */
+export const BUILT_IN_PROVIDERS: readonly Provider[] = [
   {
     name: 'openai',
     url: new URL('https://api.openai.com/v1'),
@@ -172,7 +168,6 @@ export const PROVIDERS: readonly Provider[] = [
     freePosts: [],
     ...AT_AWS,
     usedIfSet: ['AWS_BEARER_TOKEN_BEDROCK', 'CLAUDE_CODE_USE_BEDROCK'],
-    otherHosts: { pattern: new RegExp(`(?:^|[.])bedrock-runtime(?:-fips)?${IN_AWS_REGION}`), path: '' },
     tierHeaders: BEDROCK_TIER_HEADERS,
     protocol: bedrock,
   },
@@ -183,7 +178,6 @@ export const PROVIDERS: readonly Provider[] = [
     version: '/v1',
     freePosts: openaiFreePosts,
     ...AT_AWS,
-    otherHosts: { pattern: new RegExp(`(?:^|[.])bedrock-mantle${IN_AWS_REGION}`), path: '/openai/v1' },
     protocol: openai,
   },
   {
@@ -212,7 +206,6 @@ export const PROVIDERS: readonly Provider[] = [
     ...VERTEX,
     url: new URL(REGIONS.globalOrigin),
     baseUrlVariables: ['GOOGLE_VERTEX_BASE_URL'],
-    otherHosts: { pattern: /\.prediction\.vertexai\.goog$/, path: '' },
     // With a base URL, the Python SDK no longer takes the project from the default credentials.
     usedIfSet: [
       'GOOGLE_CLOUD_PROJECT',
@@ -243,7 +236,6 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'azure',
     ...COMPATIBLE,
     baseUrlVariables: ['AZURE_OPENAI_ENDPOINT', 'AZURE_API_BASE'],
-    otherHosts: { pattern: AZURE_HOSTS, path: '' },
     usedIfSet: [],
     looseUrls: { rootPaths: /^\/(?:openai|anthropic)\// },
     keyVariable: 'AZURE_OPENAI_API_KEY',
@@ -304,7 +296,6 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'mistral',
     ...COMPATIBLE,
     url: new URL('https://api.mistral.ai/v1'),
-    otherHosts: { pattern: /^codestral\.mistral\.ai$/, path: '/v1' },
     baseUrlVariables: ['MISTRAL_BASE_URL', 'MISTRAL_API_BASE'],
     usedIfSet: ['MISTRAL_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { MISTRAL_BASE_URL: '/v1', MISTRAL_API_BASE: '/v1' } },
@@ -321,7 +312,6 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'openrouter',
     ...COMPATIBLE,
     url: new URL('https://openrouter.ai/api/v1'),
-    otherHosts: { pattern: /^(?:eu|us)\.openrouter\.ai$/, path: '/api/v1' },
     baseUrlVariables: ['OPENROUTER_API_BASE'],
     usedIfSet: ['OPENROUTER_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { OPENROUTER_API_BASE: '/v1' } },
@@ -334,7 +324,6 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'xai',
     ...COMPATIBLE,
     url: new URL('https://api.x.ai/v1'),
-    otherHosts: { pattern: /\.api\.x\.ai$/, path: '/v1' },
     baseUrlVariables: ['XAI_API_BASE'],
     usedIfSet: ['XAI_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { XAI_API_BASE: '/v1' } },
@@ -348,7 +337,6 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'ollama',
     ...COMPATIBLE,
     url: new URL('http://127.0.0.1:11434/v1'),
-    otherHosts: { pattern: /^ollama\.com$/, path: '/v1' },
     baseUrlVariables: ['OLLAMA_HOST', 'OLLAMA_API_BASE', 'OLLAMA_BASE_URL'],
     usedIfSet: [],
     looseUrls: {
@@ -396,6 +384,31 @@ export const PROVIDERS: readonly Provider[] = [
     protocol: compatible(),
   },
 ];
+
+/** What the catalog's providers share. No SDK reads a base URL variable for them, and their paths are forwarded whole. */
+const FROM_CATALOG = {
+  ...COMPATIBLE,
+  baseUrlVariables: [],
+  usedIfSet: [],
+  version: '',
+  freePosts: [],
+} as const;
+
+function fromCatalog(catalog: CatalogProvider): Provider {
+  const { name, keys = [], isSubscription = false } = catalog;
+  return {
+    ...FROM_CATALOG,
+    name,
+    catalog,
+    isSubscription,
+    ...(keys[0] && { keyVariable: keys[0] }),
+    sellerAt: () => ({ name, billing: 'list' }),
+    protocol: catalogProtocol,
+  };
+}
+
+/** Every provider whose calls the sidecar can read. */
+export const PROVIDERS: readonly Provider[] = [...BUILT_IN_PROVIDERS, ...GOVERNED_CATALOG.map(fromCatalog)];
 
 /** Any other HTTP service, under the upstream name that the user gave it. */
 export const OTHER_SERVICE: Service = {

@@ -109,7 +109,7 @@ async function start(
   });
   await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
   const { table, forward } = await openDestinations(settings, parts, lifecycle);
-  const { upstreams, providers } = table;
+  const { upstreams, catalog, providers } = table;
   const shared = await shareForCalls(settings, parts, {
     ...governorParts,
     clock,
@@ -123,6 +123,7 @@ async function start(
     workload: parts.workload,
     clock,
     upstreams,
+    catalog,
     usage: records.usage,
     decision: records.decision,
     isForwardProxy: settings.forwardProxy,
@@ -136,6 +137,7 @@ async function start(
     meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
     prices,
     upstreams,
+    catalog,
     providers,
     forward,
     log: parts.log,

@@ -15,6 +15,7 @@ import type {
   ResponseHandler,
   Transfer,
 } from '../transport/http1/dispatcher.ts';
+import { CatalogUpstreams } from './catalog-upstreams.ts';
 import { dispatchWithFallback } from './fallback.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
@@ -25,6 +26,8 @@ import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  /** For a name that `upstreams` lacks. */
+  readonly catalog: CatalogUpstreams;
   /** The providers whose names no other upstream has taken. */
   readonly providers: readonly Provider[];
   /** How they are reached. */
@@ -59,14 +62,22 @@ export function openUpstreams(
     dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, findingVersion(upstream));
   }
-  for (const [address, file] of settings.providerKeys ?? [])
+  const catalog = new CatalogUpstreams(providers, options);
+  for (const [address, file] of settings.providerKeys ?? []) {
+    const upstream = upstreams.get(address) ?? catalog.get(address);
+    if (upstream !== undefined) upstreams.set(address, upstream);
     giveKey(upstreams, providers, { address, file }, log);
+  }
   return {
     upstreams,
+    catalog,
     providers,
     options,
     close: async () => {
-      await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
+      await Promise.all([
+        catalog.close(),
+        ...[...dispatchers.values()].map((dispatcher) => dispatcher.destroy()),
+      ]);
     },
   };
 }

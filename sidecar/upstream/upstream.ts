@@ -1,8 +1,10 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
+import { catalogApisAt, closestApi } from '../../core/providers/hosts.ts';
 import { MAX_HEAD_BYTES } from '../../lib/runtime/head-size.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { ConnectionPool } from '../transport/http1/connection-pool.ts';
 import type {
   Dispatcher,
@@ -90,10 +92,17 @@ export function createUpstream(name: string, url: URL, service: Service, options
     path: url.pathname,
     paths: { base, root, origin: '' },
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
-    seller: service.sellerAt?.(url),
+    seller: service.sellerAt?.(url) ?? catalogSellerAt(url, service),
     isStdio: false,
     description: `${name} ${url.href}`,
   };
+}
+
+/** OpenAI's and Anthropic's SDKs are often pointed at another provider, whose prices then apply. */
+function catalogSellerAt({ hostname, pathname }: URL, service: Service): Seller | undefined {
+  const provider =
+    service === OTHER_SERVICE ? undefined : closestApi(catalogApisAt(hostname), pathname)?.provider;
+  return provider && { name: provider.name, billing: 'list' };
 }
 
 function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {

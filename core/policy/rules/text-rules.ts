@@ -4,17 +4,11 @@
 import { CALL_KINDS } from '../../call/call.ts';
 import { findOddity, toBareText } from '../../common/plain-text.ts';
 import { isMap, mapOf } from '../../common/plain-value.ts';
+import { BUILT_IN_NAMES, PROVIDER_NAMES } from '../../providers/names.ts';
 import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
 import { matchesGlob } from '../value/glob.ts';
 import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
-
-/** The upstreams that every sidecar has. */
-export const PROVIDER_NAMES: readonly string[] = [
-  ...['openai', 'anthropic', 'gemini', 'vertex', 'vertex-anthropic', 'azure', 'azure-anthropic', 'groq'],
-  ...['mistral', 'openrouter', 'xai', 'ollama', 'vllm', 'llamacpp', 'chatgpt'],
-  ...['bedrock', 'bedrock-openai', 'bedrock-anthropic', 'aws-anthropic'],
-];
 
 /** Families whose makers write all names in lower case. Others, such as `Qwen/Qwen3-8B`, have capitals. */
 const LOWER_CASE_MODEL =
@@ -91,11 +85,14 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
   const lower = glob.toLowerCase();
   if (lower === glob) return undefined;
   const message = `has capitals, but the names of ${subject}s are case-sensitive: write "${lower}"`;
-  if (subject === 'upstream' && PROVIDER_NAMES.some((name) => matchesGlob(lower, name)))
-    // A pattern such as `A*` is as likely to mean the user's own upstreams, and so are `LlamaCpp` and `ChatGPT`.
+  if (
+    subject === 'upstream' &&
+    (PROVIDER_NAMES.includes(lower) || BUILT_IN_NAMES.some((name) => matchesGlob(lower, name)))
+  )
+    // `A*`, `LlamaCpp`, `ChatGPT` and the catalog's names are as likely to mean the user's own upstreams.
     return {
       message,
-      isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) && !/llamacpp|chatgpt/.test(lower),
+      isCertain: BUILT_IN_NAMES.includes(lower.replaceAll('*', '')) && !/llamacpp|chatgpt/.test(lower),
     };
   // A deployment at Azure may have any name.
   return subject === 'model' && LOWER_CASE_MODEL.test(glob) ? { message, isCertain: false } : undefined;

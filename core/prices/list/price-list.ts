@@ -1,11 +1,19 @@
 // The list prices of one day: the published data and the overlay, searched by model name.
 
+import { GOVERNED_CATALOG } from '../../providers/names.ts';
 import sources from '../data/sources.json' with { type: 'json' };
 import { bedrockNames, bedrockProfile, undated } from '../model-names.ts';
 import { mediaWordsOf, nearestRelatives, type Relative, toRelative } from '../relatives.ts';
+import { CATALOG_PRICES } from './catalog-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
 import { OVERLAYS } from './overlay-data.ts';
-import { type PublishedModel, type PublishedProvider, spelledNames, toMatcher } from './published.ts';
+import {
+  type PublishedModel,
+  type PublishedPrices,
+  type PublishedProvider,
+  spelledNames,
+  toMatcher,
+} from './published.ts';
 import { PUBLISHED } from './published-data.ts';
 
 /** Published prices as they are stored and sent. */
@@ -37,6 +45,17 @@ type Overlay = {
   readonly facts: Readonly<Record<string, ModelFacts>>;
 };
 
+/** The prices of a provider of the catalog. They change only with a release. */
+type CatalogPrices = {
+  /** The id of its list in genai-prices, which is in the published data or in `published` of that provider. */
+  readonly sameAs?: string;
+  readonly published?: readonly PublishedModel[];
+  /** The prices of models.dev, by model. A limit is 0 if it is not known. */
+  readonly additions?: Readonly<
+    Record<string, readonly [PublishedPrices, maxInputTokens: number, maxOutputTokens: number]>
+  >;
+};
+
 /** The lists of the sellers whose name is not the id of their list. */
 const SELLER_LISTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['gemini', ['google']],
@@ -65,6 +84,7 @@ const MAX_NAME_LENGTH = 256;
 export class PriceList {
   readonly #data: PublishedData;
   readonly #lists = new Map<string, List>();
+  readonly #fromCatalog = new Map<string, readonly List[]>();
 
   constructor(data: PublishedData) {
     this.#data = data;
@@ -106,7 +126,27 @@ export class PriceList {
 
   #listsOf(seller: string): readonly List[] {
     const own = (SELLER_LISTS.get(seller) ?? [seller]).map((id) => this.#list(id));
-    return [...own, ...own.flatMap(({ fallbacks }) => fallbacks.map((id) => this.#list(id)))];
+    const fromCatalog = GOVERNED_CATALOG.some(({ name }) => name === seller)
+      ? this.#catalogLists(seller)
+      : [];
+    return [...own, ...fromCatalog, ...own.flatMap(({ fallbacks }) => fallbacks.map((id) => this.#list(id)))];
+  }
+
+  /** The prices of genai-prices come before those of models.dev. */
+  #catalogLists(seller: string): readonly List[] {
+    const known = this.#fromCatalog.get(seller);
+    if (known !== undefined) return known;
+    const {
+      sameAs = seller,
+      published = [],
+      additions = {},
+    } = entryOf<CatalogPrices>(CATALOG_PRICES, seller) ?? {};
+    const models =
+      sameAs === seller ? published : (entryOf<CatalogPrices>(CATALOG_PRICES, sameAs)?.published ?? []);
+    const own = new List({ id: seller, fallback_model_providers: [], models }, toOverlay(additions));
+    const lists = sameAs === seller ? [own] : [this.#list(sameAs), own];
+    this.#fromCatalog.set(seller, lists);
+    return lists;
   }
 
   #list(id: string): List {
@@ -119,6 +159,20 @@ export class PriceList {
 /** The cast is safe for the built-in data, which `make prices` writes and tests model by model. */
 function entryOf<Value>(data: Readonly<Record<string, unknown>>, id: string): Value | undefined {
   return Object.hasOwn(data, id) ? (data[id] as Value) : undefined;
+}
+
+function toOverlay(additions: NonNullable<CatalogPrices['additions']>): Overlay {
+  const entries = Object.entries(additions);
+  return {
+    corrections: [],
+    additions: entries.map(([id, [prices]]) => ({ id, match: { equals: id }, prices })),
+    facts: Object.fromEntries(
+      entries.map(([id, [, maxInputTokens, maxOutputTokens]]) => [
+        id,
+        { ...(maxInputTokens > 0 && { maxInputTokens }), ...(maxOutputTokens > 0 && { maxOutputTokens }) },
+      ]),
+    ),
+  };
 }
 
 function makerOf(name: string): string {

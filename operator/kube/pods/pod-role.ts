@@ -2,6 +2,7 @@
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { isProviderVariable } from '../../../core/providers/names.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 import type { Resource } from '../api/resource.ts';
 
@@ -20,9 +21,6 @@ export type PodRole =
   | 'opted-out-agent'
   | 'database'
   | 'unknown';
-
-const PROVIDER_VARIABLE =
-  /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI|GROQ|MISTRAL|OPENROUTER|XAI|GENAI|VERTEX)_|_BEDROCK(?:_|$)|^(?:OLLAMA|VLLM)_BASE_URL$/;
 
 /** The last part of the name of an image. Whole names only: `postgres-agent` may well be an agent. */
 const DATABASE_IMAGES: ReadonlySet<string> = new Set([
@@ -43,7 +41,7 @@ export function readPodRole({ metadata, spec }: Resource): PodRole {
   if (wish === 'opted-in') return wish;
   const containers = listOf(mapOf(spec).containers).map(mapOf);
   const variables = containers.flatMap(({ env }) => listOf(env).map(mapOf));
-  if (variables.some(({ name }) => PROVIDER_VARIABLE.test(String(name))))
+  if (variables.some(({ name }) => isProviderVariable(String(name))))
     return wish === undefined ? 'agent' : 'opted-out-agent';
   if (isDatabase(containers[0] ?? {})) return 'database';
   if (wish === undefined) return 'unknown';

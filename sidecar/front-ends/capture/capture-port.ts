@@ -19,6 +19,7 @@ import type { CaptureCertificates } from './captured.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
 import { type CapturedRequests, parseProxyTarget } from './captured-requests.ts';
 import { isHelloComplete, offersOnlyHttp2 } from './client-hello.ts';
+import { toServerOptions } from './server-certificates.ts';
 
 /** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
 export type Opening = {
@@ -144,9 +145,8 @@ export class CapturePort {
 
   #createTlsServer(): TlsServer {
     const { certificates, proxy, requests } = this.#options;
-    const { cert, key } = certificates;
     // HTTP/1.1 is preferred: it costs less, and every WebSocket client speaks it.
-    const options = { cert, key, ALPNProtocols: ['http/1.1', 'h2'] };
+    const options = { ...toServerOptions(certificates), ALPNProtocols: ['http/1.1', 'h2'] };
     // An `import` would read all root certificates into the heap.
     return process
       .getBuiltinModule('node:tls')

@@ -4,14 +4,22 @@
 
 import { isIP } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { OLLAMA_APIS } from '../../../core/providers/built-in.ts';
+import {
+  type CatalogApi,
+  closestApi,
+  governedHosts,
+  type ModelHost,
+  wildcardOf,
+} from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
-import { CLIENTS } from '../../../lib/agent-env/clients.ts';
-import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
 import { createUpstream, type Upstream } from '../../upstream/upstream.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
+import { classifyRequest } from './catalog-paths.ts';
 
 /** The most hosts that are remembered. Wildcards let clients choose names. */
 const MAX_HOSTS = 256;
@@ -19,117 +27,7 @@ const MAX_HOSTS = 256;
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 const USUAL_OLLAMA = new URL('http://127.0.0.1:11434');
 
-// The public hosts that serve models. A certificate has no patterns but `*` for a first label, so regions are listed.
-
-/** Hosts that serve the same APIs. */
-type ModelHosts = {
-  /** On port 443. A name may begin with `*.`, which stands for one label. */
-  readonly names: readonly string[];
-  /** Each provider that is there, with the path of its base URL. */
-  readonly apis: readonly (readonly [provider: string, path: string])[];
-  /** The paths at which no model is called. They are passed on uncounted. */
-  readonly otherPaths?: RegExp;
-  /** It also serves gRPC, which the sidecar cannot read. */
-  readonly hasGrpc?: true;
-};
-
-const AWS_REGIONS = `af-south-1 ap-east-2 ap-northeast-1 ap-northeast-2 ap-northeast-3 ap-south-1 ap-south-2
-  ap-southeast-1 ap-southeast-2 ap-southeast-3 ap-southeast-4 ap-southeast-5 ap-southeast-6 ap-southeast-7 ca-central-1
-  ca-west-1 eu-central-1 eu-central-2 eu-north-1 eu-south-1 eu-south-2 eu-west-1 eu-west-2 eu-west-3 il-central-1
-  me-central-1 me-south-1 mx-central-1 sa-east-1 us-east-1 us-east-2 us-gov-east-1 us-gov-west-1 us-west-1
-  us-west-2`.split(/\s+/);
-
-const GOOGLE_REGIONS =
-  `africa-south1 asia-east1 asia-east2 asia-northeast1 asia-northeast2 asia-northeast3 asia-south1
-  asia-south2 asia-southeast1 asia-southeast2 australia-southeast1 australia-southeast2 europe-central2 europe-north1
-  europe-southwest1 europe-west1 europe-west2 europe-west3 europe-west4 europe-west6 europe-west8 europe-west9
-  europe-west12 me-central1 me-central2 me-west1 northamerica-northeast1 northamerica-northeast2 southamerica-east1
-  southamerica-west1 us-central1 us-east1 us-east4 us-east5 us-south1 us-west1 us-west2 us-west3 us-west4`.split(
-    /\s+/,
-  );
-
-const inAws = (service: string, domain: string): string[] =>
-  AWS_REGIONS.map((region) => `${service}.${region}.${domain}`);
-
-const AT_AZURE: ModelHosts['apis'] = [
-  ['azure', ''],
-  ['azure-anthropic', '/anthropic'],
-];
-
-const MODEL_HOSTS: readonly ModelHosts[] = [
-  // The Agents SDK uploads its traces there.
-  {
-    names: ['api.openai.com', '*.api.openai.com'],
-    apis: [['openai', '/v1']],
-    otherPaths: /^\/(?:auth|v1\/traces)\//,
-  },
-  {
-    names: ['chatgpt.com', 'gov.chatgpt.com'],
-    apis: [['chatgpt', '/backend-api/codex']],
-    otherPaths: /^\/backend-api\/codex\/(?:analytics-events|models|usage)(?:\/|$)/,
-  },
-  // Claude Code's sign-in, settings, telemetry, connectors and remote control.
-  {
-    names: ['api.anthropic.com'],
-    apis: [['anthropic', '']],
-    otherPaths: /^\/(?:api|v1\/(?:oauth|code|mcp_servers|session_ingress|environments\/bridge))(?:\/|$)/,
-  },
-  { names: inAws('aws-external-anthropic', 'api.aws'), apis: [['aws-anthropic', '']] },
-  { names: ['generativelanguage.googleapis.com'], apis: [['gemini', '']], hasGrpc: true },
-  {
-    names: [
-      'aiplatform.googleapis.com',
-      'aiplatform.us.rep.googleapis.com',
-      'aiplatform.eu.rep.googleapis.com',
-      ...GOOGLE_REGIONS.map((region) => `${region}-aiplatform.googleapis.com`),
-    ],
-    apis: [['vertex', '']],
-    hasGrpc: true,
-  },
-  {
-    names: [...inAws('bedrock-runtime', 'amazonaws.com'), ...inAws('bedrock-runtime-fips', 'amazonaws.com')],
-    apis: [
-      ['bedrock', ''],
-      ['bedrock-openai', '/openai/v1'],
-    ],
-  },
-  {
-    names: inAws('bedrock-mantle', 'api.aws'),
-    apis: [
-      ['bedrock-openai', '/v1'],
-      ['bedrock-openai', '/openai/v1'],
-      ['bedrock-anthropic', '/anthropic'],
-    ],
-  },
-  { names: ['*.openai.azure.com', '*.services.ai.azure.com'], apis: AT_AZURE },
-  // Speech, translation and more are there too.
-  {
-    names: ['*.cognitiveservices.azure.com', '*.api.cognitive.microsoft.com'],
-    apis: AT_AZURE,
-    otherPaths: /^\/(?!(?:openai|anthropic|models)\/)/i,
-  },
-  { names: ['api.groq.com'], apis: [['groq', '/openai/v1']] },
-  { names: ['api.mistral.ai', 'codestral.mistral.ai'], apis: [['mistral', '/v1']] },
-  {
-    names: ['openrouter.ai', 'eu.openrouter.ai', 'us.openrouter.ai'],
-    apis: [['openrouter', '/api/v1']],
-    otherPaths: /^\/api\/v1\/auth\//,
-  },
-  { names: ['api.x.ai', '*.api.x.ai'], apis: [['xai', '/v1']], hasGrpc: true },
-  { names: ['ollama.com'], apis: [['ollama', '/v1']] },
-];
-
-const OF_OLLAMA: ModelHosts = { names: [], apis: [['ollama', '/v1']] };
-
-/** The services of known agents, which also sign users in and serve tools. They are captured only as an upstream. */
-const AGENT_SERVICE_HOSTS: ModelHosts = {
-  names: CLIENTS.flatMap(({ services = {} }) => Object.values(services).flat()).map(
-    (url) => new URL(url).hostname,
-  ),
-  apis: [],
-  otherPaths:
-    /^(?!.*(?:completions|responses|messages|embed|images|audio|video|realtime|rerank|batches|generateContent))/i,
-};
+const LOCAL_OLLAMA: ModelHost = { kind: 'built-in', site: { hosts: [], apis: OLLAMA_APIS } };
 
 /** With these, undici connects directly. Unlike the sidecar's own pool, it speaks HTTP/2. */
 const DIRECT = { httpProxy: '', httpsProxy: '', noProxy: '*' };
@@ -145,38 +43,64 @@ export class CapturedHost {
   /** The user's first, and the longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
+  /** The catalog's providers at this host. They get only the requests that none of `#upstreams` takes. */
+  readonly #catalogApis: readonly (CatalogApi & { readonly upstream: Upstream })[];
   readonly #options: HostSources['options'];
   #http2: Upstream['dispatcher'] | undefined;
 
-  constructor(url: URL, row: ModelHosts | undefined, { upstreams, providers, ...sources }: HostSources) {
+  constructor(url: URL, served: ModelHost | undefined, { upstreams, providers, ...sources }: HostSources) {
     // The agent's NO_PROXY has these names, whatever the user's has.
     const options = OWN_MACHINE.includes(hostOf(url))
       ? { ...sources.options, proxy: undefined }
       : sources.options;
     this.whole = createUpstream(url.hostname, url, OTHER_SERVICE, options);
     const { dispatcher } = this.whole;
-    const named = [...upstreams.values()]
+    const here = [...upstreams.values()]
       .filter(({ origin }) => isSameOrigin(new URL(origin), url))
       .map((upstream) =>
         // A key that the sidecar holds is for the origin of its upstream alone.
         upstream.dispatcher instanceof KeyedDispatcher ? upstream : { ...upstream, dispatcher },
       );
-    const known = (row?.apis ?? []).flatMap(([name, path]) => {
+    const site = served?.kind === 'built-in' ? served.site : undefined;
+    const known = (site?.apis ?? []).flatMap(([name, path]) => {
       const provider = providerOf(providers, name);
       return provider
         ? createUpstream(name, new URL(url.origin + path), provider, { ...options, dispatcher })
         : [];
     });
+    this.#catalogApis = (served?.kind === 'catalog' ? served.apis : []).flatMap((api) => {
+      const provider = providerOf(PROVIDERS, api.provider.name);
+      if (provider === undefined) return [];
+      // If the user has given the provider's name to another service, policies on that name must not match these calls.
+      const name = providers.includes(provider) ? provider.name : url.hostname;
+      const own = here.find(
+        (each) => each.service === provider && each.name === name && each.paths.base === '',
+      );
+      return { ...api, upstream: own ?? createUpstream(name, url, provider, { ...options, dispatcher }) };
+    });
+    const named = here.filter((each) => !this.#catalogApis.some(({ upstream }) => upstream === each));
     this.#upstreams = [named, known].flatMap((each) =>
       each.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length),
     );
-    this.hasGrpc = row?.hasGrpc === true;
-    this.#otherPaths = row?.otherPaths;
+    this.hasGrpc = site?.hasGrpc === true;
+    this.#otherPaths = site?.otherPaths;
     this.#options = options;
   }
 
-  /** Undefined if the request calls neither a model nor a named upstream. `path` has no query. */
-  find(method: string, path: string): UpstreamPlace | undefined {
+  /**
+   * The upstream of a request. Returns `other` if it calls neither a model nor a named upstream, and `unknown` if that
+   * is not certain. `path` has no query.
+   */
+  find(method: string, path: string): UpstreamPlace | 'other' | 'unknown' {
+    const place = this.#findUpstream(method, path);
+    if (place !== undefined) return place;
+    const api = closestApi(this.#catalogApis, path);
+    if (api === undefined) return 'other';
+    const kind = classifyRequest(api, api.upstream.service, method, path);
+    return kind === 'governed' ? { upstream: api.upstream, rest: path } : kind;
+  }
+
+  #findUpstream(method: string, path: string): UpstreamPlace | undefined {
     const isOther = this.#otherPaths?.test(path) === true;
     const places = this.#upstreams
       .filter(
@@ -213,31 +137,40 @@ export class CapturedHost {
 }
 
 export class CapturedHosts {
-  /** The DNS names whose TLS is opened. */
-  readonly names: readonly string[];
   /** Whether a host on plain HTTP is captured that clients may call through a proxy. */
   readonly hasPlainRemote: boolean;
   readonly #sources: HostSources;
   /** By `SCHEME//HOST:PORT`. A host that only the user has named has no row. */
-  readonly #rows = new Map<string, ModelHosts | undefined>();
+  readonly #rows = new Map<string, ModelHost | undefined>();
   readonly #hosts = new BoundedMap<CapturedHost>(MAX_HOSTS);
 
-  constructor(sources: HostSources) {
+  /** `env` names the hosts that belong to the user's own account, such as a Databricks workspace. */
+  constructor(sources: HostSources, env: NodeJS.ProcessEnv) {
     this.#sources = sources;
     const origins = [...sources.upstreams.values()].map(({ origin }) => new URL(origin));
     for (const key of origins.filter(isCapturable).flatMap(keysOf)) this.#rows.set(key, undefined);
-    // Only a further address, such as `openai.1`: an upstream that the user names is governed at all its paths.
-    for (const [name, { origin }] of sources.upstreams) {
-      if (/\.\d+$/.test(name) && AGENT_SERVICE_HOSTS.names.includes(new URL(origin).hostname))
-        this.#rows.set(`${origin}:443`, AGENT_SERVICE_HOSTS);
-    }
-    for (const key of keysOf(USUAL_OLLAMA)) this.#rows.set(key, OF_OLLAMA);
-    for (const row of MODEL_HOSTS) for (const name of row.names) this.#rows.set(`https://${name}:443`, row);
-    const secure = [...this.#rows.keys()].flatMap((key) => /^https:\/\/(.*):/.exec(key)?.[1] ?? []);
-    this.names = [...new Set(secure)];
+    for (const key of keysOf(USUAL_OLLAMA)) this.#rows.set(key, LOCAL_OLLAMA);
+    for (const [name, served] of governedHosts(env)) this.#rows.set(`https://${name}:443`, served);
     this.hasPlainRemote = origins.some(
       (url) => url.protocol === 'http:' && !OWN_MACHINE.includes(hostOf(url)),
     );
+  }
+
+  /** The DNS names whose TLS is opened. */
+  get names(): readonly string[] {
+    return [...new Set([...this.#rows.keys()].flatMap((key) => secureNameOf(key) ?? []))];
+  }
+
+  /** Stops capturing TLS to the hosts that `certified` lacks, and returns their names. Call it before `find`. */
+  restrictTo(certified: ReadonlySet<string>): readonly string[] {
+    const lacking = new Set<string>();
+    for (const key of this.#rows.keys()) {
+      const name = secureNameOf(key);
+      if (name === undefined || certified.has(name)) continue;
+      lacking.add(name);
+      this.#rows.delete(key);
+    }
+    return [...lacking];
   }
 
   /** Each `HOST:PORT` to which connections are captured. An IPv6 address has no brackets. */
@@ -252,7 +185,7 @@ export class CapturedHosts {
     if (known !== undefined) return known;
     const url = /^[\w.:[\]-]+$/.test(authority) ? URL.parse(given) : null;
     if (url === null) return undefined;
-    const keys = [toKey(url, hostOf(url)), toKey(url, hostOf(url).replace(/^[^.]+/, '*'))];
+    const keys = [toKey(url, hostOf(url)), toKey(url, wildcardOf(hostOf(url)))];
     if (!keys.some((key) => this.#rows.has(key))) return undefined;
     const [row] = keys.flatMap((key) => this.#rows.get(key) ?? []);
     const host = new CapturedHost(url, row, this.#sources);
@@ -277,6 +210,10 @@ function keysOf(url: URL): readonly string[] {
   const host = hostOf(url);
   const hosts = url.protocol === 'http:' && OWN_MACHINE.includes(host) ? OWN_MACHINE : [host];
   return hosts.map((each) => toKey(url, each));
+}
+
+function secureNameOf(key: string): string | undefined {
+  return key.startsWith('https:') ? key.slice('https://'.length, key.lastIndexOf(':')) : undefined;
 }
 
 function toKey(url: URL, host: string): string {

@@ -13,6 +13,9 @@ import { type PassingPort, passOn } from './passed-request.ts';
 /** Who takes the calls among the requests. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
+/** Called for each request at a provider that is forwarded uncounted although it might call a model. */
+export type UnknownRequestListener = (host: string, path: string) => void;
+
 type Scheme = 'http' | 'https';
 
 /** Splits the target of a plain request to a proxy; undefined for any other. axios names `https` URLs in this way too. */
@@ -35,8 +38,15 @@ export class CapturedRequests implements ForwardFrontEnd {
   readonly #scheme: Scheme;
   readonly #hosts: CapturedHosts;
   readonly #providers: readonly Provider[];
+  readonly #onUnknown: UnknownRequestListener;
 
-  constructor(scheme: Scheme, hosts: CapturedHosts, providers: readonly Provider[]) {
+  constructor(
+    scheme: Scheme,
+    hosts: CapturedHosts,
+    providers: readonly Provider[],
+    onUnknown: UnknownRequestListener,
+  ) {
+    this.#onUnknown = onUnknown;
     this.#scheme = scheme;
     this.#hosts = hosts;
     this.#providers = providers;
@@ -54,7 +64,8 @@ export class CapturedRequests implements ForwardFrontEnd {
     const url = target.replace(/^[^?]*/, (written) => written.replaceAll(/\/+/g, '/'));
     const [path = ''] = url.split('?', 1);
     const place = host.find(method, path);
-    if (place === undefined) {
+    if (typeof place === 'string') {
+      if (place === 'unknown') this.#onUnknown(host.whole.name, path);
       if (AMBIGUOUS.test(path)) port.deny(messages, malformed('The path can be read in several ways.'));
       else passOn(messages, host.whole, port);
       return true;

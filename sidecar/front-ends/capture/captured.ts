@@ -1,12 +1,19 @@
 // What a program asks of capture, and what it gets.
 
-/** In PEM. `key` is that of `cert`. */
-export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
+/** A server certificate in PEM, and the DNS names that it is valid for. */
+export type ServerCertificate = { readonly names: readonly string[]; readonly cert: string };
+
+/** In PEM. `key` is that of all `servers`. */
+export type CaptureCertificates = {
+  readonly ca: string;
+  readonly servers: readonly ServerCertificate[];
+  readonly key: string;
+};
 
 /** Which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
 export type CaptureWish = {
   readonly mode: 'hooks' | 'all';
-  /** Resolves to the certificates for these DNS names. */
+  /** Resolves to the certificates for these DNS names. A host that they do not cover is not captured. */
   certify(names: readonly string[]): Promise<CaptureCertificates>;
 };
 

@@ -1,4 +1,4 @@
-// A CA and the one server certificate that it signs. They are written in DER here, because a library for X.509 would
+// A CA and the server certificates that it signs. They are written in DER here, because a library for X.509 would
 // add 300 ms and 24 MiB to each run. The profile is what Python, Go, rustls, Java, Node and curl all accept.
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
@@ -8,6 +8,12 @@ const DAY_MS = 86_400_000;
 
 /** Apple's systems reject a server certificate that lasts more than 825 days. */
 const VALID_DAYS = 800;
+
+/**
+ * A client compares each name of a certificate with each constraint of its CA. Go and rustls give up after 250,000
+ * comparisons, which one certificate for all hosts would exceed.
+ */
+const NAMES_PER_CERTIFICATE = 50;
 
 type Bytes = Uint8Array | readonly number[];
 type Party = { readonly name: Buffer; readonly spki: Buffer; readonly id: Buffer; readonly key: KeyObject };
@@ -34,6 +40,15 @@ export function createCertificates(names: readonly string[], wallMs: number): Ca
   const permitted = names.map((name) => sequence(dnsName(name.replace(/^\*\./, ''))));
   // An address and its mask, both all zeros, in IPv4 and in IPv6.
   const everyAddress = [8, 32].map((bytes) => sequence(der(0x87, Buffer.alloc(bytes))));
+  const groups = Array.from({ length: Math.ceil(names.length / NAMES_PER_CERTIFICATE) }, (_, at) =>
+    names.slice(at * NAMES_PER_CERTIFICATE, (at + 1) * NAMES_PER_CERTIFICATE),
+  );
+  const serverExtensions = [
+    critical('basicConstraints', sequence()),
+    critical('keyUsage', der(0x03, [7, 0b1000_0000])),
+    extension('extendedKeyUsage', sequence(oid('serverAuth'))),
+    extension('authorityKeyId', sequence(der(0x80, ca.id))),
+  ];
   return {
     ca: issue(ca, ca, wallMs, [
       critical('basicConstraints', sequence(der(0x01, [0xff]), der(0x02, [0]))),
@@ -41,13 +56,13 @@ export function createCertificates(names: readonly string[], wallMs: number): Ca
       extension('subjectKeyId', der(0x04, ca.id)),
       critical('nameConstraints', sequence(der(0xa0, ...permitted), der(0xa1, ...everyAddress))),
     ]),
-    cert: issue(server, ca, wallMs, [
-      critical('basicConstraints', sequence()),
-      critical('keyUsage', der(0x03, [7, 0b1000_0000])),
-      extension('extendedKeyUsage', sequence(oid('serverAuth'))),
-      extension('authorityKeyId', sequence(der(0x80, ca.id))),
-      extension('subjectAltName', sequence(...names.map(dnsName))),
-    ]),
+    servers: groups.map((group) => ({
+      names: group,
+      cert: issue(server, ca, wallMs, [
+        ...serverExtensions,
+        extension('subjectAltName', sequence(...group.map(dnsName))),
+      ]),
+    })),
     key: server.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
   };
 }
@@ -107,7 +122,9 @@ function sequence(...parts: readonly Bytes[]): Buffer {
 
 /** One value: its tag, its length and its content (X.690, 8.1). */
 function der(tag: number, ...parts: readonly Bytes[]): Buffer {
-  const content = Buffer.concat(parts.map((part) => Uint8Array.from(part)));
+  const content = Buffer.concat(
+    parts.map((part) => (part instanceof Uint8Array ? part : Uint8Array.from(part))),
+  );
   const digits: number[] = [];
   for (let rest = content.length; rest > 0; rest >>= 8) digits.unshift(rest & 0xff);
   const length = content.length < 0x80 ? [content.length] : [0x80 | digits.length, ...digits];

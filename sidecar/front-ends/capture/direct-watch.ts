@@ -1,6 +1,7 @@
 // Notices on Linux when a descendant of this process is connected to a model host, and so has escaped the capture.
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
+import { defaultOrigin } from '../../../core/providers/catalog.ts';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -26,7 +27,10 @@ export type DirectWatchOptions = {
   readonly log: Pick<Log, 'warn'>;
 };
 
-/** The upstreams, and the model hosts that the environment points to: Ollama's port, and Bedrock in its region. */
+/**
+ * The upstreams, and the model hosts that the environment points to: Ollama's port, Bedrock in its region, and
+ * the catalog's providers whose keys are set.
+ */
 export function toWatched(
   { upstreams, providers, options }: HostSources,
   env: NodeJS.ProcessEnv,
@@ -44,8 +48,13 @@ export function toWatched(
     usedIfSet && url ? at(name, hostOf(url), portOf(url)) : [],
   );
   const atAws = region ? [at('bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443)] : [];
+  // Resolving all of the catalog's hosts would take hundreds of lookups, and many share the addresses of a CDN.
+  const withKeys = providers.flatMap(({ name, catalog }) => {
+    const origin = catalog?.keys?.some((key) => env[key]) ? defaultOrigin(catalog) : undefined;
+    return origin === undefined ? [] : at(name, new URL(origin).hostname, 443);
+  });
   // Of the providers at one host, the first is named.
-  const byHost = new Map([...optional, ...atAws].toReversed().map((each) => [each.host, each]));
+  const byHost = new Map([...optional, ...atAws, ...withKeys].toReversed().map((each) => [each.host, each]));
   return [...destinations, ...byHost.values()];
 }
 

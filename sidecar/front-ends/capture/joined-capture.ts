@@ -10,7 +10,7 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { malformed } from '../../call/denials.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
+import { BUILT_IN_PROVIDERS, OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
 import { sendResponse, toWholeResponse } from '../../protocol/response/send-response.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
@@ -32,6 +32,8 @@ type JoinedSidecarAddress = {
   readonly url: URL;
   /** Where the sidecar forwards calls, by the name of the upstream. */
   readonly upstreams: Readonly<Record<string, string>>;
+  /** The origin to which it forwards the calls to each provider of the catalog, unless `upstreams` has that name. */
+  readonly catalog?: Readonly<Record<string, string>> | undefined;
   /** Whether it runs on this machine. */
   readonly isLocal: boolean;
 };
@@ -71,6 +73,7 @@ class JoinedCalls implements CapturedCalls {
   /** Those of the joined sidecar. They stand for their URLs, and are never called. */
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly context: CapturedCalls['context'];
+  readonly #catalog: ReadonlyMap<string, string>;
   readonly #sidecar: Upstream;
   readonly #log: Pick<Log, 'warn'>;
   readonly #named = new Set<string>();
@@ -85,12 +88,16 @@ class JoinedCalls implements CapturedCalls {
     const { dispatcher } = this.#sidecar;
     const reached = Object.entries(joined.upstreams).flatMap(([name, text]) => {
       const url = URL.parse(text);
-      const service = providerOf(PROVIDERS, name) ?? OTHER_SERVICE;
+      // A name from the catalog may be the user's own. The joined sidecar knows, and reads the call accordingly.
+      const service = providerOf(BUILT_IN_PROVIDERS, name) ?? OTHER_SERVICE;
       return url !== null && (joined.isLocal || !isLoopback(hostOf(url)))
         ? [[name, createUpstream(name, url, service, { ...options, dispatcher })] as const]
         : [];
     });
     this.upstreams = new Map(reached);
+    this.#catalog = new Map(
+      Object.entries(joined.catalog ?? {}).filter(([name]) => !Object.hasOwn(joined.upstreams, name)),
+    );
     this.context = { callers: { userTokens: { header } } };
     this.#log = log;
   }
@@ -107,7 +114,8 @@ class JoinedCalls implements CapturedCalls {
   serve(messages: Messages, { path }: UpstreamTarget, upstream: Upstream): void {
     const { name, origin, service, paths } = upstream;
     const there = this.upstreams.get(name);
-    const isServed = there?.origin === origin && there.paths.root === paths.root;
+    const isServed =
+      (there?.origin === origin && there.paths.root === paths.root) || this.#catalog.get(name) === origin;
     const hasSignature = isSigned(messages.request, service);
     if (!isServed || hasSignature) {
       this.#warn(hasSignature ? SIGNED : NOT_SERVED, upstream);

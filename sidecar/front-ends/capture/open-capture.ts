@@ -10,7 +10,7 @@ import { findAllProxy } from '../forward-proxy/next-hop.ts';
 import { CapturePort, type CapturePortOptions, type Others } from './capture-port.ts';
 import type { Captured, CaptureWish } from './captured.ts';
 import { CapturedHosts } from './captured-hosts.ts';
-import { CapturedRequests } from './captured-requests.ts';
+import { CapturedRequests, type UnknownRequestListener } from './captured-requests.ts';
 import { toWatched, watchDirectCalls } from './direct-watch.ts';
 import { toAcceptedTunnels, toOwnProxy, toTunnels } from './other-hosts.ts';
 
@@ -29,6 +29,11 @@ const DIRECT = {
   all: 'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL',
 } as const;
 
+const UNKNOWN_ENDPOINT =
+  'a request to an unknown endpoint of a model provider was forwarded without being counted: to govern all its paths, name the provider with --upstream';
+
+const MAX_LISTED_HOSTS = 10;
+
 /** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
 export async function openCapture(
   { mode, certify }: CaptureWish,
@@ -36,16 +41,21 @@ export async function openCapture(
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
-  const hosts = new CapturedHosts({ ...table, options });
+  const hosts = new CapturedHosts({ ...table, options }, process.env);
   const certificates = await certify(hosts.names);
+  // A pod keeps its certificates when its sidecar is upgraded: a new CA would fail every captured call of its agents.
+  const lacking = hosts.restrictTo(new Set(certificates.servers.flatMap(({ names }) => names)));
+  if (lacking.length > 0)
+    log.warn('these hosts are not captured until the pod is replaced', { address: summarize(lacking) });
+  const onUnknown = warnOncePerHost(log);
   const hop = ownProxy?.url ?? toPlainHop(options.proxy);
   const server = new CapturePort({
     hosts,
     certificates,
     proxy,
     requests: {
-      http: new CapturedRequests('http', hosts, table.providers),
-      https: new CapturedRequests('https', hosts, table.providers),
+      http: new CapturedRequests('http', hosts, table.providers, onUnknown),
+      https: new CapturedRequests('https', hosts, table.providers, onUnknown),
     },
     others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
     passGrpc: ownProxy === undefined ? toAcceptedTunnels(options) : undefined,
@@ -71,6 +81,22 @@ export async function openCapture(
       server.close();
       return hosts.close();
     },
+  };
+}
+
+function summarize(names: readonly string[]): string {
+  const more = names.length - MAX_LISTED_HOSTS;
+  return names.slice(0, MAX_LISTED_HOSTS).join() + (more > 0 ? ` and ${more} more` : '');
+}
+
+/** The hosts are those of the catalog, so their number is bounded. */
+function warnOncePerHost(log: CaptureContext['log']): UnknownRequestListener {
+  const reported = new Set<string>();
+  return (host, path) => {
+    if (reported.has(host)) return;
+    reported.add(host);
+    // Later segments may identify a user or a resource.
+    log.warn(UNKNOWN_ENDPOINT, { address: host + path.split('/', 3).join('/') });
   };
 }
 

@@ -16,7 +16,7 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts';
 import type { PodCas } from '../../upstream/pod-cas.ts';
-import type { CaptureCertificates, Captured } from './captured.ts';
+import type { CaptureCertificates, Captured, ServerCertificate } from './captured.ts';
 import { createCertificates } from './certificates.ts';
 import { type TrustedRoots, writeHookFolder } from './hook-folder.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';
@@ -31,15 +31,14 @@ export type PodCapture = {
 
 const FILE = 'capture-certificates.json';
 
-const SAVED_CERTIFICATES = z.object({
-  format: z.literal(1),
-  names: z.array(z.string()),
-  ca: z.string(),
-  cert: z.string(),
-  key: z.string(),
-});
+const SERVER = { names: z.array(z.string()), cert: z.string() };
+const SHARED = { ca: z.string(), key: z.string() };
 
-type SavedCertificates = z.infer<typeof SAVED_CERTIFICATES>;
+/** Format 1 has one server certificate for all names. */
+const SAVED_CERTIFICATES = z.discriminatedUnion('format', [
+  z.object({ format: z.literal(1), ...SHARED, ...SERVER }),
+  z.object({ format: z.literal(2), ...SHARED, servers: z.array(z.object(SERVER)) }),
+]);
 
 /** Certificates with less time left are replaced at a start. */
 const LEAST_VALID_MS = 30 * 86_400_000;
@@ -61,16 +60,15 @@ export async function openPodCapture(
   const certify = async (names: readonly string[]): Promise<CaptureCertificates> => {
     if (saved !== undefined) return saved;
     const made = createCertificates(names, clock.wallMs());
-    await replaceFile(file, JSON.stringify({ format: 1, names, ...made }));
+    await replaceFile(file, JSON.stringify({ format: 2, ...made }));
     return made;
   };
-  const opened = await openCapture({ mode, certify }, context, port);
-  const captured = saved === undefined ? opened : withNames(opened, saved.names, log);
+  const captured = await openCapture({ mode, certify }, context, port);
   try {
     const stop = keepHookFolder(hookFolder, captured, mode === 'all' ? table.options.podCas : undefined, log);
-    return { ...captured, close: () => opened.close().finally(stop) };
+    return { ...captured, close: () => captured.close().finally(stop) };
   } catch (error) {
-    await opened.close();
+    await captured.close();
     throw new Problem(
       'UNAVAILABLE',
       `the hooks cannot be written to ${hookFolder}: is the node's disk full?`,
@@ -108,10 +106,13 @@ async function readSaved(
   file: string,
   wallMs: number,
   log: Pick<Log, 'warn'>,
-): Promise<SavedCertificates | undefined> {
+): Promise<CaptureCertificates | undefined> {
   try {
     const saved = SAVED_CERTIFICATES.parse(JSON.parse(await readFile(file, 'utf8')));
-    if (new X509Certificate(saved.cert).validToDate.getTime() - wallMs > LEAST_VALID_MS) return saved;
+    const servers = saved.format === 1 ? [{ names: saved.names, cert: saved.cert }] : saved.servers;
+    const isValid = ({ cert }: ServerCertificate): boolean =>
+      new X509Certificate(cert).validToDate.getTime() - wallMs > LEAST_VALID_MS;
+    if (servers.length > 0 && servers.every(isValid)) return { ca: saved.ca, key: saved.key, servers };
   } catch (error) {
     if (isMissing(error)) return undefined;
   }
@@ -121,21 +122,6 @@ async function readSaved(
     { file },
   );
   return undefined;
-}
-
-/**
- * Leaves out the hosts that the certificate lacks, such as those that an upgraded sidecar knows. A certificate for them
- * would need a new CA, and that would fail every captured call of the running agents.
- */
-function withNames(captured: Captured, certified: readonly string[], log: Pick<Log, 'warn'>): Captured {
-  const lacking = captured.names.filter((name) => !certified.includes(name));
-  if (lacking.length > 0)
-    log.warn('these hosts are not captured until the pod is replaced', { address: lacking.join() });
-  return {
-    ...captured,
-    names: captured.names.filter((name) => !lacking.includes(name)),
-    addresses: captured.addresses.filter((address) => !lacking.includes(address.replace(/:\d+$/, ''))),
-  };
 }
 
 /** The sidecar cannot read the roots of an agent's image. So agents trust what it trusts itself. */

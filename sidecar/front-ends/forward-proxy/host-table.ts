@@ -4,6 +4,7 @@
 import type { Socket } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { providerAtHost } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
@@ -128,11 +129,11 @@ function isHostOf({ url, regionalHosts, regions }: Provider, host: string): bool
   return regions !== undefined && host.endsWith(`.${domain.join('.')}`) && host.split(/[.-]/).includes(label);
 }
 
-/** Undefined unless the host is among the other hosts of a provider. */
+/** How to meter the calls to a host that serves models, or undefined if it is no such host. */
 function describeModelHost(providers: readonly Provider[], host: string): string | undefined {
-  const { name, otherHosts } = providers.find((each) => each.otherHosts?.pattern.test(host)) ?? {};
-  if (otherHosts === undefined) return undefined;
-  const upstream = `${name}=${name}+https://${host}${otherHosts.path}`;
+  const { name, path } = providerAtHost(host) ?? {};
+  if (!providers.some((each) => each.name === name)) return undefined;
+  const upstream = `${name}=${name}+https://${host}${path}`;
   // A denial cuts long texts, so the flag comes early.
   return `Meter this model host with --upstream ${upstream}, or flyball.dev/upstreams. That moves all ${name} calls here.`;
 }

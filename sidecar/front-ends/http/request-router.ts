@@ -30,6 +30,7 @@ import {
   type WholeResponse,
 } from '../../transport/http1/request-handler.ts';
 import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
+import type { CatalogUpstreams } from '../../upstream/catalog-upstreams.ts';
 import { withDetour } from '../../upstream/detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -51,6 +52,8 @@ export type RouterOptions = TaskRouterOptions & {
   readonly person?: SidecarAdminRoutes | undefined;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  /** For a name that `upstreams` lacks. */
+  readonly catalog?: Pick<CatalogUpstreams, 'get'>;
   readonly signing: SigningSettings;
   /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
@@ -161,13 +164,17 @@ export class RequestRouter implements RequestHandler {
       this.#serveOwn(messages, target);
       return;
     }
-    const upstream = standIn?.upstream ?? this.#options.upstreams.get(target.address);
+    const upstream = standIn?.upstream ?? this.#upstreamAt(target);
     if (upstream === undefined) {
       this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
     this.#serveUpstream(messages, target, upstream);
+  }
+
+  #upstreamAt({ address }: UpstreamTarget): Upstream | undefined {
+    return this.#options.upstreams.get(address) ?? this.#options.catalog?.get(address);
   }
 
   #standInFor(method: string, target: OwnTarget) {
@@ -208,7 +215,7 @@ export class RequestRouter implements RequestHandler {
   #opensSocket(messages: Messages): boolean {
     const target = this.#parseTarget(messages.request.method, messages.request.target);
     if (target.kind !== 'upstream') return false;
-    const upstream = this.#options.upstreams.get(target.address);
+    const upstream = this.#upstreamAt(target);
     return upstream !== undefined && this.#socketKindOf(messages, target, upstream) !== undefined;
   }
 

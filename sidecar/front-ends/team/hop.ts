@@ -10,7 +10,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { malformed } from '../../call/denials.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { PROVIDERS } from '../../protocol/providers.ts';
+import { BUILT_IN_PROVIDERS } from '../../protocol/providers.ts';
 import { toWholeResponse } from '../../protocol/response/send-response.ts';
 import { type Fields, toFieldLines, withoutFields } from '../../transport/http1/fields.ts';
 import { toHeadLines } from '../../transport/http1/outgoing-response.ts';
@@ -25,7 +25,7 @@ export const NO_BODY_HEADER = 'flyball-no-body';
 export const RESEND_HEADER = 'flyball-resend';
 
 const HOP_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'upgrade', 'expect'];
-const SERVICES = new Map(PROVIDERS.map((service) => [service.name, { service }]));
+const SERVICES = new Map(BUILT_IN_PROVIDERS.map((service) => [service.name, { service }]));
 
 /** A request with its response. */
 export type Hop = {

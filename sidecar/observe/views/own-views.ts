@@ -8,6 +8,7 @@ import type { OpenCount } from '../../call/open-calls.ts';
 import type { Workload } from '../../identity/identity.ts';
 import type { KeySources } from '../../identity/key-reader.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import type { CatalogUpstreams } from '../../upstream/catalog-upstreams.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { LogEntry } from '../records/decision-log.ts';
 import type { MinuteUse } from '../records/last-minute.ts';
@@ -33,6 +34,8 @@ export type AboutView = {
   readonly upstreams: Readonly<Record<string, string>>;
   /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
   readonly providers?: readonly string[];
+  /** By name, the origin of each provider of the catalog. An entry of `upstreams` wins. Earlier builds omit it. */
+  readonly catalog?: Readonly<Record<string, string>>;
   /** Absent unless the forward proxy is turned on. */
   readonly forwardProxy?: true;
   /** Whether a policy has the name of this agent. Absent if that is not known. */
@@ -55,6 +58,7 @@ export type ViewSources = {
   readonly workload: Workload;
   readonly clock: Clock;
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly catalog: Pick<CatalogUpstreams, 'origins'>;
   readonly hasHistory: boolean;
   readonly isForwardProxy: boolean;
   readonly namesAgent?: ((agent: string) => boolean) | undefined;
@@ -114,6 +118,7 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       providers: [...sources.upstreams].flatMap(([name, { service }]) =>
         service === OTHER_SERVICE ? [] : name,
       ),
+      catalog: sources.catalog.origins,
     }),
     limits: (query, given) =>
       toLimitsView(governor.views, workload, withKeys(query, given), namesOf(query.agent)),

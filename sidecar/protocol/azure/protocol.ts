@@ -15,6 +15,9 @@ const FREE: Route = { kind: 'free' };
 const PATH =
   /^(?:\/openai|\/models(?=\/(?:chat|embeddings)))?(?:\/v1|\/deployments\/([\w.-]{1,256}))?(\/.+)$/;
 
+/** The endpoint of a Foundry project serves the same APIs as that of its resource. */
+const PROJECT = /^\/api\/projects\/[^/]+(?=\/)/;
+
 const ANTHROPIC = '/anthropic/v1';
 
 /** The name of a deployment does not show whether its model rejects `max_tokens`. All accept the newer field. */
@@ -32,7 +35,8 @@ export const azure: Protocol = { route, ...COMPATIBLE_ERRORS };
 // Maps the paths of Azure OpenAI to routes. They are OpenAI's, below `/openai`, `/openai/v1` or a deployment.
 
 /** A deployment in the path chooses the model, whatever the body says. */
-function route(method: string, given: string): Route | undefined {
+function route(method: string, written: string): Route | undefined {
+  const given = written.replace(PROJECT, '');
   if (given.startsWith(`${ANTHROPIC}/`)) return anthropicRoute(method, given.slice(ANTHROPIC.length));
   const [, deployment, path = ''] = PATH.exec(given) ?? [];
   const found = method === 'POST' && path === '/chat/completions' ? CHAT : openaiRoute(method, path);

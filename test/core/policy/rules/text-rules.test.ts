@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parsePolicy } from '../../../../core/policy/parse.ts';
 import { describeProblem } from '../../../../core/policy/problem.ts';
-import { PROVIDER_NAMES } from '../../../../core/policy/rules/text-rules.ts';
+import { PROVIDER_NAMES } from '../../../../core/providers/names.ts';
 import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { problemsOf, withLimit, withSpec } from '../policies.ts';
 

@@ -1,4 +1,4 @@
-"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/prices/data
+"""Regenerates the built-in price list: python3 scripts/catalogs/renew_prices.py core/prices/data
 
 It writes three files:
 - sources.json has the day, and the versions of both packages.
@@ -8,16 +8,15 @@ It writes three files:
 pip brings both packages into a folder that is gone afterwards.
 """
 
-import dataclasses
 import json
 import re
-import subprocess
 import sys
 import tempfile
-from datetime import date, time
-from decimal import Decimal
+from datetime import date
 from importlib.metadata import distributions
 from pathlib import Path
+
+from published import install, number, to_published, write_lists
 
 # For each list that Flyball ships: the `litellm_provider` and the prefix of its entries in LiteLLM.
 LISTS = {
@@ -48,8 +47,6 @@ CORRECTED = {
     "azure": ["gpt-oss-120b"],
 }
 
-MODEL_FIELDS = ["id", "match", "context_window", "prices", "price_variants"]
-
 # The keys of genai-prices and of LiteLLM for the same price, and how many units the first is for.
 PRICE_KEYS = [
     ("input_mtok", "input_cost_per_token", 1e6),
@@ -70,36 +67,6 @@ GEOGRAPHIES = ["us", "us-gov", "eu", "apac", "jp", "au", "ca", "in"]
 
 # The sizes at which OpenAI sells a second of video at the model's plain price, and at that of LiteLLM's `-high-res` entry.
 SORA_SIZES = {"": ["720x1280", "1280x720"], "-high-res": ["1024x1792", "1792x1024"]}
-
-
-def install(folder):
-    """Installs genai-prices, and litellm without its dependencies."""
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--root-user-action=ignore"]
-    pip += ["--no-warn-conflicts", "--upgrade", "--target", folder]
-    subprocess.run([*pip, "genai-prices"], check=True)
-    subprocess.run([*pip, "--no-deps", "litellm"], check=True)
-
-
-def number(value, digits=6):
-    rounded = round(float(value), digits)
-    return int(rounded) if rounded == int(rounded) else rounded
-
-
-def to_json(value):
-    """An object of genai-prices as its published file has it."""
-    if isinstance(value, (Decimal, float)):
-        return int(value) if value == int(value) else float(value)
-    if isinstance(value, (date, time)):
-        return value.isoformat()
-    if isinstance(value, list):
-        return [to_json(each) for each in value]
-    if dataclasses.is_dataclass(value) or type(value).__name__ == "ModelPrice":
-        return {key.rstrip("_"): to_json(each) for key, each in vars(value).items() if each is not None}
-    return value
-
-
-def to_published(model):
-    return {key: value for key, value in to_json(model).items() if key in MODEL_FIELDS}
 
 
 def entries_of(litellm, list_id):
@@ -237,26 +204,11 @@ def to_overlay(list_id, entries, providers, today):
     return overlay
 
 
-def to_lines(value):
-    """JSON with one model a line."""
-    if isinstance(value, list) and value and isinstance(value[0], dict):
-        return "[\n" + ",\n".join(json.dumps(each, separators=(",", ":")) for each in value) + "\n]"
-    if isinstance(value, dict) and value:
-        return "{\n" + ",\n".join(json.dumps({key: each}, separators=(",", ":"))[1:-1] for key, each in value.items()) + "\n}"
-    return json.dumps(value, separators=(",", ":"))
-
-
-def write(path, lists):
-    def to_member(list_id, fields):
-        return f'"{list_id}":{{' + ",".join(f'"{key}":{to_lines(value)}' for key, value in fields.items()) + "}"
-
-    path.write_text("{\n" + ",\n".join(to_member(list_id, fields) for list_id, fields in lists.items()) + "\n}\n")
-
-
 def main(target):
     today = date.today().isoformat()
     with tempfile.TemporaryDirectory() as folder:
-        install(folder)
+        install(folder, "genai-prices")
+        install(folder, "--no-deps", "litellm")
         sys.path.insert(0, folder)
         from genai_prices.data import providers
 
@@ -271,8 +223,8 @@ def main(target):
         overlays = {list_id: to_overlay(list_id, entries_of(litellm, list_id), by_id, today) for list_id in LISTS}
     sources = {"date": today, "versions": {name: versions[name] for name in ["genai-prices", "litellm"]}}
     Path(target, "sources.json").write_text(json.dumps(sources, indent=2) + "\n")
-    write(Path(target, "published.json"), published)
-    write(Path(target, "overlays.json"), overlays)
+    write_lists(Path(target, "published.json"), published)
+    write_lists(Path(target, "overlays.json"), overlays)
 
 
 main(*sys.argv[1:])

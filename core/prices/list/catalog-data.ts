@@ -1,0 +1,6 @@
+// The prices of the catalog's providers. They have a module of their own, which the bundle loads on first use.
+
+import prices from '../data/catalog.json' with { type: 'json' };
+
+/** By the name of a provider, its `CatalogPrices`. In the bundle each read parses them again. */
+export const CATALOG_PRICES: Readonly<Record<string, unknown>> = prices;

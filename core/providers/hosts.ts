@@ -1,0 +1,103 @@
+// Finds the providers at a host name. Capture, the forward proxy, prices and the reports of bypasses all ask here.
+
+import { type BuiltInSite, builtInSites } from './built-in.ts';
+import { CATALOG, type CatalogProvider, splitUrl } from './catalog.ts';
+
+/** A base URL of a catalog provider, at a host that is known from the context. */
+export type CatalogApi = { readonly provider: CatalogProvider; readonly path: string };
+
+/** What a host serves. */
+export type ModelHost =
+  | { readonly kind: 'built-in'; readonly site: BuiltInSite }
+  | { readonly kind: 'catalog'; readonly apis: readonly CatalogApi[] };
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+/** The hosts whose calls Flyball can read. A key may begin with `*.`, which stands for one label. */
+export function governedHosts(env: Variables): ReadonlyMap<string, ModelHost> {
+  const hosts = new Map<string, ModelHost>();
+  for (const provider of CATALOG) {
+    if (provider.protocol === 'other') continue;
+    for (const { host: template, path } of provider.urls.map(splitUrl)) {
+      const host = provider.hostVariables === undefined ? template : expandHost(template, provider, env);
+      if (host === undefined) continue;
+      const known = hosts.get(host);
+      hosts.set(host, {
+        kind: 'catalog',
+        apis: [...(known?.kind === 'catalog' ? known.apis : []), { provider, path }],
+      });
+    }
+  }
+  for (const site of builtInSites()) {
+    const entry = { kind: 'built-in', site } as const;
+    for (const host of site.hosts) hosts.set(host, entry);
+  }
+  return hosts;
+}
+
+/** The host that the environment names, or undefined if it names none that a certificate can have. */
+function expandHost(
+  template: string,
+  { hostVariables = [] }: CatalogProvider,
+  env: Variables,
+): string | undefined {
+  if (!hostVariables.every((name) => env[name])) return undefined;
+  const expanded = template.replace(/\$\{(\w+)\}/, (_, name: string) => env[name] ?? '');
+  return /^(?:https:\/\/)?((?:[a-z\d-]+\.)+[a-z]+)(?:[/?]|$)/.exec(expanded.trim().toLowerCase())?.[1];
+}
+
+/** The name under which a certificate with a wildcard covers this host. */
+export function wildcardOf(host: string): string {
+  return host.replace(/^[^.]+/, '*');
+}
+
+/** Whether `path` is `prefix` or lies below it. In `prefix`, `*` stands for one segment. */
+export function isBelowPrefix(path: string, prefix: string): boolean {
+  const segments = path.split('/');
+  return prefix
+    .split('/')
+    .every((segment, at) => segment === segments[at] || (segment === '*' && segments[at]));
+}
+
+/**
+ * The API with the longest prefix of `path`. Without one, the provider with the shortest name: catalogs name a
+ * subscription or a partner by appending to the name of the host's main provider.
+ */
+export function closestApi<Api extends CatalogApi>(apis: readonly Api[], path: string): Api | undefined {
+  const above = apis.filter((api) => isBelowPrefix(path, api.path));
+  return above.length > 0
+    ? above.toSorted((a, b) => b.path.length - a.path.length)[0]
+    : apis.toSorted((a, b) => a.provider.name.length - b.provider.name.length)[0];
+}
+
+/** The catalog's APIs at a fixed host name, including those that Flyball cannot read. */
+export function catalogApisAt(host: string): readonly CatalogApi[] {
+  const names = [host, wildcardOf(host)];
+  return CATALOG.flatMap((provider) =>
+    provider.urls
+      .filter((url) => names.some((name) => url.startsWith(name)))
+      .map(splitUrl)
+      .flatMap(({ host: own, path }) => (names.includes(own) ? { provider, path } : [])),
+  );
+}
+
+export type ProviderAtHost = {
+  readonly name: string;
+  /** The path of its base URL. */
+  readonly path: string;
+  /** False if Flyball cannot read its API. */
+  readonly isGoverned: boolean;
+};
+
+/** The provider at a host in lower case, or undefined if the host is unknown or also serves unrelated APIs. */
+export function providerAtHost(host: string): ProviderAtHost | undefined {
+  const names = [host, wildcardOf(host)];
+  const site = builtInSites().find(
+    ({ hosts, unlistedHosts }) => names.some((name) => hosts.includes(name)) || unlistedHosts?.test(host),
+  );
+  const [name, path = ''] = site?.apis[0] ?? [];
+  if (name !== undefined) return { name, path, isGoverned: true };
+  const api = closestApi(catalogApisAt(host), '');
+  if (api === undefined || api.provider.isShared) return undefined;
+  return { name: api.provider.name, path: api.path, isGoverned: api.provider.protocol !== 'other' };
+}

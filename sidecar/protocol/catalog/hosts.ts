@@ -1,0 +1,1 @@
+export { providerAtHost } from '../../../core/providers/hosts.ts';
