@@ -113,8 +113,8 @@ export function denyUnmetered(
         'MODEL_WITHOUT_PRICE',
         violations,
         ownServerFlag === undefined
-          ? `The limit counts USD, and no price is known for the model ${quoted(call.model)}: add it to the price table (--prices).`
-          : `In USD, no price is known for the model ${quoted(call.model)}. If it is local, use ${ownServerFlag}; else --prices.`,
+          ? `The limit counts USD, and no price is known for the model ${quoteModel(call.model)}: add it to the price table (--prices).`
+          : `In USD, no price is known for the model ${quoteModel(call.model)}. If it is local, use ${ownServerFlag}; else --prices.`,
       );
 }
 
@@ -143,7 +143,7 @@ export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | 
 }
 
 /** A client-supplied name, truncated and sanitized for a message. */
-function quoted(model: string): string {
+export function quoteModel(model: string): string {
   return `"${model.slice(0, MAX_MODEL).replaceAll(/[^\w.:@/+-]/g, '?')}"`;
 }
 

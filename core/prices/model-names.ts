@@ -27,3 +27,23 @@ export function bedrockNames(model: string): readonly string[] {
 export function bedrockProfile(model: string): string | undefined {
   return BEDROCK_ID.exec(model)?.[1];
 }
+
+/**
+ * The one of a request's model names that a response means by `served`; undefined if it means none of them. Responses
+ * add dates, and drop the maker, the region or a variant such as `:nitro`.
+ */
+export function findRequested(served: string, requested: readonly string[]): string | undefined {
+  if (requested.includes(served)) return served;
+  const base = baseName(served);
+  return requested.find((name) => baseName(name) === base);
+}
+
+function baseName(model: string): string {
+  const withoutMaker =
+    bedrockNames(model)
+      .at(-1)
+      ?.replace(/^\w+\./, '') ?? model.replace(/^.*\//, '');
+  return undated(withoutMaker.replace(/:[a-z]+$/, ''))
+    .toLowerCase()
+    .replaceAll('.', '-');
+}

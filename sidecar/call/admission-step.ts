@@ -3,9 +3,11 @@
 // A step says what it thinks of a request's calls at this moment. It has no timer and never answers a client. It may
 // be asked any number of times, so it must take nothing twice.
 
+import type { Call } from '../../core/call/call.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
+import type { ModelGroup } from '../../core/decide/model-groups.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Price } from '../../core/prices/price.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
@@ -74,6 +76,8 @@ export type PendingCall = {
   readonly caller: ReturningCaller;
   /** Under the agent's own limits, then under those of each payer. */
   readonly reservations: CallReservation[];
+  /** The call as the limit that last denied it saw it: with the model to which that limit applies. */
+  deniedAs?: Call;
   waited: Waited;
   /** The denial that a Shadow rule other than a limit would have caused. */
   shadow: Denial | undefined;
@@ -91,6 +95,8 @@ type CallReservation = {
   readonly decision: Extract<FinalDecision, { kind: 'allow' }>;
   readonly request: DecideRequest;
   readonly generation: number;
+  /** Set for a call that can run several models, which has a reservation for each group of its buckets. */
+  readonly group: ModelGroup | undefined;
 };
 
 /** The parts of a request that steps may read or change, as far as its front end has them. */

@@ -3,8 +3,9 @@
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
 import type { Call } from '../../core/call/call.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
-import type { Chain } from '../../core/chain/chain.ts';
+import { type Chain, createChain } from '../../core/chain/chain.ts';
 import type { ReservationId } from '../../core/chain/reservation-table.ts';
+import { actualOfGroup, hasRequestedModel, type ModelGroup } from '../../core/decide/model-groups.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { PendingCall } from './admission-step.ts';
@@ -40,7 +41,7 @@ export class AllowedCall {
   /** The decision, as it is recorded. */
   readonly decided: DecidedCall;
   readonly #context: CallContext;
-  readonly #reservations: ReservationId[] = [];
+  readonly #reservations: { readonly id: ReservationId; readonly group: ModelGroup | undefined }[] = [];
   readonly #hooks: Pick<PendingCall, 'undo' | 'giveBack' | 'onSettled'>;
   readonly #allowedAtMs: number;
   #isRecorded = false;
@@ -51,7 +52,7 @@ export class AllowedCall {
     const [own] = reservations;
     if (own === undefined) throw new Error('a call was allowed without a reservation');
     const { governor, clock } = context;
-    const { chain } = own.decision;
+    const chain = own.group === undefined ? own.decision.chain : joinOwnChains(reservations);
     // Each cap is at most the one before it.
     const cap = reservations.findLast(({ decision }) => decision.cap !== undefined)?.decision.cap;
     const cost = cap?.cost ?? request.cost;
@@ -71,10 +72,14 @@ export class AllowedCall {
       modelChange,
     };
     this.#context = context;
-    for (const { decision } of reservations) this.#reservations.push(decision.reservation);
+    for (const { decision, group } of reservations)
+      this.#reservations.push({ id: decision.reservation, group });
     this.#hooks = { undo, giveBack, onSettled };
     this.#allowedAtMs = clock.nowMs();
-    this.watched = governor.adaptive.watch(this.call, chain, cost, this.#allowedAtMs);
+    // The response says nothing about the health of a model that did not run.
+    const watchedChain =
+      own.group === undefined ? chain : joinOwnChains(reservations.filter(countsRequestedModel));
+    this.watched = governor.adaptive.watch(this.call, watchedChain, cost, this.#allowedAtMs);
   }
 
   /** The time since the call was allowed. */
@@ -91,7 +96,12 @@ export class AllowedCall {
 
   /** Reports the use so far, and the amounts to hold under learned limits. Renews the reservation. */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
-    for (const each of this.#reservations) this.#context.governor.topUp(each, usedSoFar, held);
+    const { governor } = this.#context;
+    for (const each of this.#reservations) {
+      // Only the end of the response shows whether another model ran.
+      if (countsRequestedModel(each)) governor.topUp(each.id, usedSoFar, held);
+      else governor.topUp(each.id, UNSENT);
+    }
   }
 
   /** Renews the reservation without changing its amounts. */
@@ -101,7 +111,7 @@ export class AllowedCall {
 
   /** Settles the reservation as reserved after `ttlMs`, unless it is topped up or renewed before. */
   expireAfter(ttlMs: number): void {
-    for (const each of this.#reservations) this.#context.governor.renew(each, ttlMs);
+    for (const { id } of this.#reservations) this.#context.governor.renew(id, ttlMs);
   }
 
   /** Ends the call. Call either this or `abandon`, once. The call is recorded even if its reservation has expired. */
@@ -110,7 +120,8 @@ export class AllowedCall {
     const durationMs = this.ranMs;
     const ending = use.isUnseen ? 'left' : TARGET_ENDINGS[use.outcome];
     this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
-    for (const each of this.#reservations) this.#context.governor.settle(each, use.actual);
+    for (const { id, group } of this.#reservations)
+      this.#context.governor.settle(id, group ? actualOfGroup(group, use.actual, use.byModel) : use.actual);
     if (use.actual?.[UNIT_INDEX.ToolCalls] === 0) this.#hooks.undo?.();
     const settled = { ...use, id: this.id, call: this.call, chain: this.chain, durationMs };
     this.#hooks.onSettled?.(settled);
@@ -120,11 +131,26 @@ export class AllowedCall {
   /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
   abandon(): void {
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
-    for (const each of this.#reservations) this.#context.governor.settle(each, UNSENT);
+    for (const { id } of this.#reservations) this.#context.governor.settle(id, UNSENT);
     this.#hooks.undo?.();
     this.#hooks.giveBack?.();
     this.#context.observer.abandoned(this.decided);
   }
+}
+
+function countsRequestedModel({ group }: { readonly group: ModelGroup | undefined }): boolean {
+  return group === undefined || hasRequestedModel(group);
+}
+
+/** One chain with the buckets of all these reservations, except those of payers. */
+function joinOwnChains(reservations: PendingCall['reservations']): Chain {
+  const chains = reservations
+    .filter(({ request }) => request.call.payerRules === undefined)
+    .map(({ decision }) => decision.chain);
+  return createChain(
+    chains.flatMap(({ rules }) => rules),
+    chains.flatMap(({ slots }) => [...slots]),
+  );
 }
 
 /** The denial that Shadow limits would have caused for a call that has its reservations. */

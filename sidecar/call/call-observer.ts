@@ -2,6 +2,7 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { CallCost } from '../../core/call/cost.ts';
+import type { ModelUsage } from '../../core/call/other-models.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
@@ -59,6 +60,8 @@ export type SettledCall = {
   readonly spendMicros: number | undefined;
   /** `spendMicros` comes from a guessed price. The answer decides, so this may differ from the mark of `call`. */
   readonly isPriceGuessed?: boolean | undefined;
+  /** `usage` and `spendMicros` by model, if the call could run several and the response reports which did. */
+  readonly byModel?: readonly ModelUsage[] | undefined;
   /** True when the tokens are our estimate, not the provider's report. */
   readonly estimated: boolean;
   /** How far the estimate was off; undefined if no usage was reported. */

@@ -10,6 +10,7 @@
 // An "answer" is what a model or tool returns. An `HttpResponse` is a response that the sidecar writes itself.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
+import type { OtherModel } from '../../core/call/other-models.ts';
 import type { CostVector } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -47,6 +48,11 @@ export type CallFacts = {
   readonly kind: CallKind;
   /** At most 256 characters, printable; '' when absent. */
   readonly model: string;
+  /**
+   * The models that the call can run besides `model`, such as fallbacks. Limits apply to each, and are charged for those
+   * that ran. `OtherModelReader` collects them.
+   */
+  readonly otherModels?: readonly OtherModel[] | undefined;
   /** Every name by which a policy may refer to the tool, the usual one first. Empty if this is not a tool call. */
   readonly tools: readonly string[];
   readonly pathTool?: Call['pathTool'];

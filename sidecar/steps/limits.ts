@@ -3,8 +3,9 @@
 
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
+import { type ModelGroup, toGroupDenial } from '../../core/decide/model-groups.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
-import { bucketIdOf, toPayerCall, toPayerDenial } from '../../core/decide/payer-call.ts';
+import { toPayerCall, toPayerDenial } from '../../core/decide/payer-call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type {
   AdmissionStep,
@@ -17,6 +18,7 @@ import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
 import { addWaits } from '../call/waited.ts';
 import type { Hold } from '../call/waiting-calls.ts';
+import { nextGroupRequest, reservedBuckets } from './other-models.ts';
 
 /** The request for the next reservation that a call needs; undefined if it has them all. */
 type NextRequest = (call: PendingCall) => CallRequest | undefined;
@@ -25,7 +27,8 @@ export function ownLimits(governor: Governor): AdmissionStep {
   const { countedCalls } = governor;
   const next: NextRequest = (call) => {
     const { request } = call;
-    if (call.reservations.length > 0) return undefined;
+    const ofGroup = request.otherModels && nextGroupRequest(governor, call);
+    if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
     // A call that was denied or held before may still have its match.
     call.undo?.();
     const match = countedCalls.take(request.call);
@@ -37,14 +40,13 @@ export function ownLimits(governor: Governor): AdmissionStep {
 
 /** No bucket is charged twice for one call. */
 export function payerLimits(governor: Governor): AdmissionStep {
-  const next: NextRequest = ({ request, reservations }) => {
+  const next: NextRequest = (pending) => {
+    const { request, reservations } = pending;
+    if (request.otherModels !== undefined) return nextGroupOfPayers(governor, pending);
     const payer = request.call.delegation?.payers[reservations.length - 1];
     const last = reservations.at(-1);
     if (payer === undefined || last === undefined) return undefined;
-    const charged = reservations.flatMap(({ decision, request: { call } }) =>
-      decision.chain.rules.map((rule) => bucketIdOf(rule, call)),
-    );
-    const call = toPayerCall(request.call, payer, governor.active.policies.rules, new Set(charged));
+    const call = toPayerCall(request.call, payer, governor.active.policies.rules, reservedBuckets(pending));
     const { cost, output, countedBy } = lowerOutput(last.request, last.decision.cap?.tokens ?? Infinity);
     return { ...request, call, cost, output, countedBy };
   };
@@ -53,6 +55,16 @@ export function payerLimits(governor: Governor): AdmissionStep {
     begin: (admission) =>
       admission.calls.some(isDelegated) ? new Reserving(governor, admission, next) : undefined,
   };
+}
+
+function nextGroupOfPayers(governor: Governor, pending: PendingCall): CallRequest | undefined {
+  const { rules } = governor.active.policies;
+  const reserved = reservedBuckets(pending);
+  for (const payer of pending.request.call.delegation?.payers ?? []) {
+    const next = nextGroupRequest(governor, pending, (call) => toPayerCall(call, payer, rules, reserved));
+    if (next !== undefined) return next;
+  }
+  return undefined;
 }
 
 class Reserving implements StepRun {
@@ -113,10 +125,10 @@ class Reserving implements StepRun {
       const decision = this.#governor.decide(request, (later, waited) => {
         this.#held = undefined;
         call.waited = addWaits(call.waited, waited);
-        this.#take(call, request, later);
+        this.#take(call, request, next.group, later);
         this.#admission.wake();
       });
-      if ('kind' in decision) this.#take(call, request, decision);
+      if ('kind' in decision) this.#take(call, request, next.group, decision);
       else this.#held = { call, hold: decision, generation: this.#governor.active.policies.generation };
     }
   }
@@ -132,13 +144,20 @@ class Reserving implements StepRun {
     };
   }
 
-  #take(call: PendingCall, request: DecideRequest, decision: FinalDecision): void {
+  #take(
+    call: PendingCall,
+    request: DecideRequest,
+    group: ModelGroup | undefined,
+    decision: FinalDecision,
+  ): void {
     if (decision.kind === 'allow') {
-      call.reservations.push({ decision, request, generation: this.#governor.active.policies.generation });
+      const { generation } = this.#governor.active.policies;
+      call.reservations.push({ decision, request, generation, group });
       return;
     }
-    const isOfPayer = call.reservations.length > 0;
-    const denial = isOfPayer ? toPayerDenial(decision.denial) : decision.denial;
+    const own = group === undefined ? decision.denial : toGroupDenial(decision.denial, group);
+    const denial = request.call.payerRules === undefined ? own : toPayerDenial(own);
+    call.deniedAs = request.call;
     this.#denied = { kind: 'deny', call, denial };
   }
 }

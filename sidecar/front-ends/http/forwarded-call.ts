@@ -94,6 +94,7 @@ export class ForwardedCall {
       usage: use.metered?.usage,
       spendMicros: use.metered?.spendMicros,
       isPriceGuessed: use.metered?.isPriceGuessed,
+      byModel: use.estimated ? undefined : use.metered?.byModel,
       estimated: use.estimated,
       estimateError: use.error,
       isCut: use.isCut,

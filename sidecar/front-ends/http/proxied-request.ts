@@ -1,9 +1,11 @@
 // The state of one request to an upstream: where it goes, what its calls cost, and the format of its denials.
 
-import type { Call } from '../../../core/call/call.ts';
+import { type Call, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
+import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
+import type { ModelRequest } from '../../../core/decide/model-groups.ts';
 import type { RepeatableCall } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
@@ -12,6 +14,7 @@ import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
 import { ownServerFlag } from '../../protocol/own-server.ts';
 import type { CallFacts, HttpResponse, Protocol } from '../../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { modelsBeside } from '../../protocol/read-request/other-models.ts';
 import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { toTier } from '../../protocol/tier.ts';
@@ -35,6 +38,14 @@ const REPORT_COST = createReportCost();
 
 const UNREAD_TOOLS = {
   why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
+};
+
+/** A call with the model that it asks for, and its meters. */
+type MeteredOwnModel = {
+  readonly call: Call;
+  readonly facts: CallFacts;
+  readonly metered: MeteredModelCall;
+  readonly timed: MeteredTool | undefined;
 };
 
 export class ProxiedRequest {
@@ -146,7 +157,8 @@ export class ProxiedRequest {
         cost: this.toolMessage?.toCost?.(cost) ?? cost,
         metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
         why: unread === undefined ? metered?.why : unread.why,
-        ownServerFlag: metered?.metering === 'without-price' ? ownServerFlagOf(this) : undefined,
+        ownServerFlag: ownServerFlagOf(this, metered),
+        otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
         isWithoutTokens: metered?.isWithoutTokens,
         maxHoldMs: hold.maxHoldMs,
         isPatient: hold.isPatient,
@@ -174,6 +186,31 @@ export class ProxiedRequest {
     const { isRegional, seller } = this.upstream;
     const sent = { ...request, isRegional: request.isRegional ?? isRegional, seller };
     return this.#context.meter.open(withTier(this, facts), sent, this.caller.agent);
+  }
+
+  #meterOthers(own: MeteredOwnModel, request: ReadRequest['facts']): ModelRequest[] | undefined {
+    // Every limit on models already applies to an unreadable call.
+    if (own.call.model === UNREADABLE_MODEL) return undefined;
+    return modelsBeside(own.facts)?.map((other) => this.#meterOther(other, own, request));
+  }
+
+  /** The call as it would be with another of its models. An unknown model is estimated like the requested one. */
+  #meterOther(
+    { model, role }: OtherModel,
+    own: MeteredOwnModel,
+    request: ReadRequest['facts'],
+  ): ModelRequest {
+    const facts = { ...own.facts, model, otherModels: undefined, quote: undefined };
+    const metered = model === UNREADABLE_MODEL ? own.metered : this.#meterModel(facts, request);
+    const { cost, metering, output } = metered;
+    return {
+      role,
+      call: { ...own.call, model },
+      cost: withComputeTime(cost, own.timed?.cost),
+      metering,
+      output,
+      ownServerFlag: ownServerFlagOf(this, metered),
+    };
   }
 
   /** Undefined unless the call may run a model on the user's own machines. */
@@ -227,8 +264,13 @@ export function withTier({ upstream, headers }: ProxiedRequest, facts: CallFacts
   return tier === facts.tier ? facts : { ...facts, tier };
 }
 
-function ownServerFlagOf({ target, upstream: { seller, origin, path } }: ProxiedRequest): string | undefined {
-  return seller === undefined ? ownServerFlag(target.upstream, new URL(origin + path)) : undefined;
+function ownServerFlagOf(
+  { target, upstream: { seller, origin, path } }: ProxiedRequest,
+  metered: MeteredModelCall | undefined,
+): string | undefined {
+  return metered?.metering === 'without-price' && seller === undefined
+    ? ownServerFlag(target.upstream, new URL(origin + path))
+    : undefined;
 }
 
 /** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */

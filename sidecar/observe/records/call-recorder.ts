@@ -274,7 +274,7 @@ function recordSettlement(
     upstream,
   }: { readonly settled: SettledCall; readonly wallMs: number; readonly upstream: string },
 ): void {
-  const { metrics, decisionLogger, totals } = records;
+  const { metrics, decisionLogger } = records;
   const { call, usage, spendMicros } = settled;
   const guessedMicros = guessedMicrosOf(settled);
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
@@ -283,11 +283,10 @@ function recordSettlement(
   const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
   if (failure !== undefined) metrics.upstreamFailures.at({ upstream, reason: failure.label }).add(1);
   if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
-  if (usage !== undefined) counters.add(call, usage, spendMicros, guessedMicros);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
-  totals.settled(call, usage, spendMicros, settled.estimated);
-  if (guessedMicros > 0) totals.guessed(call, guessedMicros);
-  records.history.settled(settled, wallMs);
+  if (settled.byModel === undefined) recordUsage(records, counters, settled, wallMs);
+  for (const { requested: model = call.model, usage, spendMicros } of settled.byModel ?? [])
+    recordUsage(records, counters, { ...settled, call: { ...call, model }, usage, spendMicros }, wallMs);
   decisionLogger.settle({
     id: settled.id,
     wallMs,
@@ -302,6 +301,21 @@ function recordSettlement(
     durationMs: settled.durationMs,
     origin: settled.status === 0 || settled.outcome === 'upstream-failed' ? 'flyball' : 'upstream',
   });
+}
+
+/** Adds tokens and dollars to the sums of the call's model. */
+function recordUsage(
+  { totals, history }: RecorderContext,
+  counters: ModelCounters,
+  settled: SettledCall,
+  wallMs: number,
+): void {
+  const { call, usage, spendMicros } = settled;
+  const guessedMicros = guessedMicrosOf(settled);
+  if (usage !== undefined) counters.add(call, usage, spendMicros, guessedMicros);
+  totals.settled(call, usage, spendMicros, settled.estimated);
+  if (guessedMicros > 0) totals.guessed(call, guessedMicros);
+  history.settled(settled, wallMs);
 }
 
 function recordEstimate(metrics: Metrics, { text, input, output }: EstimateError): void {

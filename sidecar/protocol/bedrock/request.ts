@@ -36,7 +36,7 @@ type Field = (typeof FIELDS.names)[number];
 
 const CONFIG_CAPS = new JsonKeyTable(['maxTokens', 'max_new_tokens', 'maxTokenCount']);
 const TOOLS = new JsonKeyTable(['tools']);
-const THINKING = new JsonKeyTable(['thinking', 'reasoning_config']);
+const MODEL_FIELDS = new JsonKeyTable(['thinking', 'reasoning_config', 'fallbacks', 'tools']);
 const BUDGET = new JsonKeyTable(['budget_tokens']);
 
 /** What the path says about a call. */
@@ -97,7 +97,7 @@ class BedrockRequest implements RequestReader<Field> {
       case 'textGenerationConfig':
         return this.#readConfig();
       case 'additionalModelRequestFields':
-        return readObjectInSteps(scan, THINKING, () => this.#readThinking());
+        return readObjectInSteps(scan, MODEL_FIELDS, (name) => this.#readModelField(name));
       case 'serviceTier':
       case 'performanceConfig':
         return readObjectInSteps(scan, TIER_KEYS, (name) => {
@@ -111,13 +111,15 @@ class BedrockRequest implements RequestReader<Field> {
   facts(closingBrace: number): RequestFacts {
     const { model, stream, form, hidesCalls = false } = this.#called;
     const features = this.#input.features();
+    const otherModels = this.#input.otherModels.models;
     const cap = this.#cap;
     const before = `${this.#isEmpty ? '' : ','}"inferenceConfig":{"maxTokens":`;
     cap.added ??= { at: closingBrace, before, after: '}' };
     const call = toModelCall({
       model,
       maxOutputTokens: form === 'embedding' ? 0 : cap.tokens,
-      isUnbounded: this.#hasProviderTool,
+      otherModels,
+      isUnbounded: this.#hasProviderTool || otherModels !== undefined,
       tier: tierOf(this.#tier),
       user: undefined,
       session: undefined,
@@ -147,6 +149,12 @@ class BedrockRequest implements RequestReader<Field> {
     if (scan.peek() === OPEN_OBJECT)
       this.#cap.added = { at: scan.pos + 1, before: '"maxTokens":', after: scan.isEmpty() ? '' : ',' };
     return readObjectInSteps(scan, CONFIG_CAPS, () => this.#cap.read());
+  }
+
+  /** Bedrock passes these fields on to the model's own API. */
+  #readModelField(name: (typeof MODEL_FIELDS.names)[number]): Steps<unknown> {
+    if (name === 'fallbacks') return this.#input.otherModels.readField(this.#scan, name);
+    return name === 'tools' ? this.#input.readTools() : this.#readThinking();
   }
 
   /** Claude requires a cap above its thinking budget. */

@@ -13,6 +13,9 @@ const MAX_ASCII = 0x7f;
 /** A name of n letters that is written in escapes has 6n bytes. */
 const ESCAPE_BYTES = 6;
 
+/** Vercel's gateway adds this field to APIs whose own fields are all in lower case. */
+const FOREIGN_NAME = 'providerOptions';
+
 type Candidate = { readonly index: number; readonly name: readonly number[] };
 const NONE: readonly Candidate[] = [];
 const NOTHING: Candidate = { index: NO_KEY, name: [] };
@@ -35,9 +38,9 @@ export class JsonKeyTable<Name extends string = string> {
     this.names = names;
     this.folded = names.map((name) => name.toLowerCase());
     this.byLength = groupByLength(names);
-    this.spelling = names.every((name, index) => name === this.folded[index])
-      ? 'in lower case'
-      : 'as the API has them';
+    const isLower = names.every((name, index) => name === this.folded[index] || name === FOREIGN_NAME);
+    const exception = names.some((name) => name === FOREIGN_NAME) ? ` except ${FOREIGN_NAME}` : '';
+    this.spelling = isLower ? `in lower case${exception}` : 'as the API has them';
   }
 
   /** Matches the key in `[start, end)`, inside its quotes. Returns the name's index, NO_KEY or LOOK_ALIKE. */

@@ -5,7 +5,7 @@ import type { Quote } from '../../../core/prices/quote.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { toModelCall } from '../model-call.ts';
-import type { Endpoint, ParsedRequest, UsageReader } from '../protocol.ts';
+import type { CallFacts, Endpoint, ParsedRequest, UsageReader } from '../protocol.ts';
 import { toId } from '../read-request/request-fields.ts';
 import { createFieldReader, type FieldNames, type MediaFields } from './media-fields.ts';
 
@@ -14,6 +14,7 @@ const MAX_MODEL_LENGTH = 256;
 /** What the fields of a request say. */
 export type MediaRequest = {
   readonly model: string;
+  readonly otherModels?: CallFacts['otherModels'];
   readonly quote: Quote;
   readonly stream?: boolean;
   readonly user?: string | undefined;
@@ -40,9 +41,10 @@ export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoin
     const request = fields && api.read(fields);
     const isReadable =
       request !== undefined && toPrintable(request.model, MAX_MODEL_LENGTH) === request.model;
-    const { model, quote, stream = false, user = '' } = isReadable ? request : UNREADABLE;
+    const { model, otherModels, quote, stream = false, user = '' } = isReadable ? request : UNREADABLE;
     const call = toModelCall({
       model,
+      otherModels,
       quote,
       user: toId(user),
       session: undefined,

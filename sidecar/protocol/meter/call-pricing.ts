@@ -1,20 +1,22 @@
 // Prices what one model call used, at the prices of the moment at which it began.
 
 import { countedTokens } from '../../../core/call/counted-tokens.ts';
+import type { ModelUsage } from '../../../core/call/other-models.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros } from '../../../core/prices/bill.ts';
+import { findRequested } from '../../../core/prices/model-names.ts';
 import { isGuess, type Price } from '../../../core/prices/price.ts';
 import type { CallFacts, Seller } from '../protocol.ts';
+import { modelsBeside, TOOL_IMAGE_MODEL } from '../read-request/other-models.ts';
 import type { MeteredUse, MeterRequestFacts } from './meter.ts';
 import type { PriceSource } from './prices.ts';
-
-/** The model whose price the images of a tool have, if the request names none. */
-const TOOL_IMAGE_MODEL = 'chatgpt-image-latest';
 
 /** A background call is priced long after its exchange has ended, so this keeps nothing of the request but names. */
 export class CallPricing {
   readonly #prices: PriceSource;
   readonly #model: string;
+  /** All models of the request; undefined if it has only one. */
+  readonly #models: readonly string[] | undefined;
   readonly #imageModel: string;
   readonly #seller: Seller | undefined;
   readonly #isRegional: boolean;
@@ -24,6 +26,8 @@ export class CallPricing {
   constructor(prices: PriceSource, call: CallFacts, { seller, isRegional }: MeterRequestFacts) {
     this.#prices = prices;
     this.#model = call.model;
+    const others = modelsBeside(call);
+    this.#models = others && [call.model, ...others.map(({ model }) => model)];
     this.#imageModel = call.imageModel ?? TOOL_IMAGE_MODEL;
     this.#seller = seller;
     this.#isRegional = isRegional;
@@ -35,11 +39,58 @@ export class CallPricing {
   /** The price of the call, if this model served it in this tier. */
   priceOf(served: string | undefined, tier: string | undefined): Price | undefined {
     const call = { served, tier, seller: this.#seller, unpriced: this.#unpriced, wallMs: this.#wallMs };
-    return this.#prices.of(this.#model, call);
+    return this.#prices.of(this.#requestedAs(served) ?? this.#model, call);
+  }
+
+  #requestedAs(served: string | undefined): string | undefined {
+    return served === undefined || this.#models === undefined
+      ? undefined
+      : findRequested(served, this.#models);
+  }
+
+  toUse(usage: Usage): MeteredUse {
+    const whole = this.#priced(usage);
+    return this.#models === undefined ? whole : { ...whole, byModel: this.#byModel(whole) };
+  }
+
+  /** The model that generated the response gets whatever no other model has used, such as the fees for searches. */
+  #byModel({ usage, spendMicros }: MeteredUse): ModelUsage[] {
+    const { model: served, parts = [], imageTool, tier, isRegional } = usage;
+    const beside = parts
+      .filter(({ model = served }) => model !== served)
+      .map((part) => this.#toPart(part, this.#priced({ ...part, tier, isRegional }).spendMicros, true));
+    const rest = (name: 'inputTokens' | 'cacheReadTokens' | 'cacheWriteTokens' | 'outputTokens'): number =>
+      Math.max(
+        0,
+        beside.reduce((tokens, part) => tokens - part.usage[name], usage[name]),
+      );
+    const own = {
+      model: served,
+      inputTokens: rest('inputTokens'),
+      cacheReadTokens: rest('cacheReadTokens'),
+      cacheWriteTokens: rest('cacheWriteTokens'),
+      outputTokens: rest('outputTokens'),
+    };
+    if (imageTool !== undefined) {
+      const micros = billMicros(imageTool, () => this.#imagePrice());
+      beside.push(this.#toPart({ ...imageTool, model: this.#imageModel }, micros, true));
+    }
+    const besideMicros = beside.reduce((sum, part) => sum + (part.spendMicros ?? 0), 0);
+    return [this.#toPart(own, spendMicros && Math.max(0, spendMicros - besideMicros), false), ...beside];
+  }
+
+  #toPart(usage: Usage, spendMicros: number | undefined, isBeside: boolean): ModelUsage {
+    const served = usage.model;
+    const requested = this.#requestedAs(served);
+    return { requested, served, isBeside, usage, tokens: countedTokens(usage), spendMicros };
+  }
+
+  #imagePrice(): Price | undefined {
+    return this.#prices.of(this.#imageModel, { wallMs: this.#wallMs });
   }
 
   /** A cost that the answer reports counts only at a seller that bills by it. */
-  toUse(usage: Usage): MeteredUse {
+  #priced(usage: Usage): MeteredUse {
     let isPriceGuessed = false;
     const noted = (price: Price | undefined, tier?: string): Price | undefined => {
       isPriceGuessed ||= price !== undefined && isGuess(price, tier);
@@ -51,10 +102,7 @@ export class CallPricing {
         noted(this.priceOf(served, usage.tier), usage.tier),
       );
     if (spendMicros !== undefined && usage.imageTool !== undefined)
-      spendMicros +=
-        billMicros(usage.imageTool, () =>
-          noted(this.#prices.of(this.#imageModel, { wallMs: this.#wallMs })),
-        ) ?? 0;
+      spendMicros += billMicros(usage.imageTool, () => noted(this.#imagePrice())) ?? 0;
     return { usage, tokens: countedTokens(usage), spendMicros, isPriceGuessed };
   }
 }

@@ -2,6 +2,7 @@
 
 import type { CallCost, Metering, OutputCap } from '../../../core/call/cost.ts';
 import type { CountedTokens } from '../../../core/call/counted-tokens.ts';
+import type { ModelUsage } from '../../../core/call/other-models.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { CallFacts, RequestFacts, Seller } from '../protocol.ts';
 
@@ -14,6 +15,8 @@ export type MeteredUse = {
   readonly spendMicros: number | undefined;
   /** The model or its service tier has no price of its own, so `spendMicros` is a guess. */
   readonly isPriceGuessed?: boolean;
+  /** Set if the call can run other models than the requested one: what each model that ran has used. */
+  readonly byModel?: readonly ModelUsage[] | undefined;
 };
 
 /**

@@ -2,6 +2,7 @@
 
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { Item, JsonVisitor } from '../json/json-scan.ts';
+import { MODEL_TOOL_TYPES } from './other-models.ts';
 import { TextTally } from './text-tally.ts';
 
 /** How the value of a key counts. */
@@ -47,8 +48,9 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
 const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
 
-/** An item of this type stands for another one that the provider has stored. */
-const REFERENCE = new JsonKeyTable(['item_reference']);
+/** An item of the first type stands for another one that the provider has stored. */
+const NOTED_TYPES = new JsonKeyTable(['item_reference', ...MODEL_TOOL_TYPES]);
+const REFERENCE = 0;
 
 const OPEN_OBJECT = 0x7b;
 const SOURCE_DATA = 0;
@@ -79,6 +81,8 @@ export class ContentVisitor implements JsonVisitor {
   media = 0;
   /** Items that only point to their content. */
   references = 0;
+  /** Objects that may define a tool that runs a model. */
+  modelTools = 0;
   private readonly bytes: Buffer;
   private depth = 0;
   /** How the next value counts: set by its key; text for the items of arrays. */
@@ -123,7 +127,7 @@ export class ContentVisitor implements JsonVisitor {
         this.noteSourceField(start, end);
         break;
       case 'type':
-        if (REFERENCE.find(this.bytes, start, end) !== NO_KEY) this.references += 1;
+        this.noteType(NOTED_TYPES.find(this.bytes, start, end));
         break;
       case 'nothing':
     }
@@ -166,6 +170,7 @@ export class ContentVisitor implements JsonVisitor {
     tally.nonAsciiBytes += known[3] ?? 0;
     this.media += known[4] ?? 0;
     this.references += known[5] ?? 0;
+    this.modelTools += known[6] ?? 0;
     if (this.depth === 1 && this.bytes[start] === OPEN_OBJECT) this.items += 1;
     return true;
   }
@@ -177,7 +182,12 @@ export class ContentVisitor implements JsonVisitor {
 
   private counts(): number[] {
     const { proseBytes, codeBytes, digitBytes, nonAsciiBytes } = this.tally;
-    return [proseBytes, codeBytes, digitBytes, nonAsciiBytes, this.media, this.references];
+    return [proseBytes, codeBytes, digitBytes, nonAsciiBytes, this.media, this.references, this.modelTools];
+  }
+
+  private noteType(index: number): void {
+    if (index === REFERENCE) this.references += 1;
+    else if (index !== NO_KEY) this.modelTools += 1;
   }
 
   private descend(treatment: 'text' | 'source'): void {

@@ -6,6 +6,7 @@ import { takeType } from '../json/json-fields.ts';
 import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { ContentVisitor } from './content-visitor.ts';
+import { type ModelPath, OtherModelReader, runsModel } from './other-models.ts';
 
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
@@ -18,6 +19,8 @@ const LOWER_N = 0x6e;
 export class InputMeter {
   /** See `RequestFacts.itemBounds`. */
   readonly itemBounds: number[] = [];
+  /** Receives the models of the tools that are read here. */
+  readonly otherModels = new OtherModelReader();
   private readonly scan: JsonScan;
   private readonly visitor: ContentVisitor;
   private messages = 0;
@@ -40,6 +43,7 @@ export class InputMeter {
       visitor.items = 0;
       yield* scan.walkElements(visitor, this.itemBounds);
       this.messages += visitor.items;
+      if (visitor.modelTools > 0) yield* this.otherModels.readConversation(scan.again(start, scan.pos));
     } else {
       yield* this.readText();
       this.itemBounds.push(start, scan.pos);
@@ -130,10 +134,11 @@ export class InputMeter {
 
   /**
    * Consumes tool sets. The keys in `functions` list the tools that the client runs. Every other member is a tool that
-   * the provider runs, whose results the model reads. Returns the number of provider tools.
+   * the provider runs, whose results the model reads, and which may name a model at `modelPath`. Returns the number of
+   * provider tools.
    */
-  readToolSets(functions: JsonKeyTable): Steps<number> {
-    return this.readToolList(() => this.takeToolSet(functions));
+  readToolSets(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
+    return this.readToolList(() => this.takeToolSet(functions, modelPath));
   }
 
   features(): InputFeatures {
@@ -182,7 +187,7 @@ export class InputMeter {
     return runByProvider;
   }
 
-  private *takeToolSet(functions: JsonKeyTable): Steps<number> {
+  private *takeToolSet(functions: JsonKeyTable, modelPath: ModelPath): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_OBJECT) {
       scan.skip();
@@ -193,7 +198,7 @@ export class InputMeter {
     while (scan.nextKey()) {
       if (scan.keyIn(functions) === NO_KEY) {
         runByProvider += 1;
-        scan.skip();
+        yield* this.otherModels.readPath(scan, modelPath, 'unreported-helper');
       } else if (scan.peek() === OPEN_ARRAY) yield* this.takeFunctions();
       else scan.skip();
       if (scan.isDue()) yield;
@@ -213,9 +218,12 @@ export class InputMeter {
   /** Consumes one tool. Returns 1 if the provider runs it. */
   private *takeTool(isRunByCaller: ((type: string) => boolean) | undefined): Steps<number> {
     this.tools += 1;
-    if (isRunByCaller === undefined) return this.scan.skip() ? 0 : 1;
-    const type = yield* takeType(this.scan);
-    return type === undefined || isRunByCaller(type) ? 0 : 1;
+    const { scan } = this;
+    const start = scan.pos;
+    const type = yield* takeType(scan);
+    if (type === undefined) return 0;
+    if (runsModel(type)) yield* this.otherModels.readTool(scan, start, type);
+    return isRunByCaller === undefined || isRunByCaller(type) ? 0 : 1;
   }
 
   /** Consumes one item of an array of texts, or a run of tokens up to the next yield. Returns true for tokens. */

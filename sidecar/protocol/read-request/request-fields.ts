@@ -6,7 +6,7 @@ import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 
 /** Names and ids are at most this long after cleaning. */
-const MAX_NAME_LENGTH = 256;
+export const MAX_NAME_LENGTH = 256;
 /** Longer strings are not read. No real name is that long. */
 const MAX_FIELD_BYTES = 1024;
 

@@ -104,7 +104,7 @@ class Asking implements StepRun {
   review(call: PendingCall, denial: Denial): Objection | undefined {
     const { governor, clock } = this.#parts;
     const { rules } = governor.active.policies;
-    const question = toBudgetQuestion(rules, call.request.call, denial, clock.wallMs());
+    const question = toBudgetQuestion(rules, call.deniedAs ?? call.request.call, denial, clock.wallMs());
     const [binding] = denial.violations;
     if (question === undefined || binding === undefined) return undefined;
     return this.#waitFor(call, question, { policy: binding.policy, violations: [binding] }, denial);

@@ -7,6 +7,7 @@ import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
+import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import {
   readCount,
@@ -36,7 +37,7 @@ const FIELDS = new JsonKeyTable([
   'mcp_servers',
   'context_management',
   'thread',
-  'fallbacks',
+  ...OTHER_MODEL_FIELDS,
 ]);
 type Field = (typeof FIELDS.names)[number];
 
@@ -125,8 +126,11 @@ class MessagesRequest implements RequestReader<Field> {
           if (this.previousAnswer !== undefined) input.noteReference();
         });
       case 'fallbacks':
-        this.readFallbacks();
-        break;
+        return this.readFallbacks();
+      case 'models':
+      case 'preset':
+      case 'providerOptions':
+        return input.otherModels.readField(scan, field);
       case 'context_management':
         return readObjectInSteps(scan, CONTEXT_FIELDS, () => this.readEdits());
     }
@@ -138,7 +142,8 @@ class MessagesRequest implements RequestReader<Field> {
     const call = toModelCall({
       model: this.model,
       maxOutputTokens: this.cap.tokens,
-      isUnbounded: this.isUnbounded,
+      otherModels: this.input.otherModels.models,
+      isUnbounded: this.isUnbounded || this.input.otherModels.hasHelper,
       tier: this.speed,
       user: this.userId.user,
       session: this.userId.session,
@@ -157,9 +162,12 @@ class MessagesRequest implements RequestReader<Field> {
   }
 
   /** Other models may run the call again, each with its own cap and price, and each attempt may be billed. */
-  private readFallbacks(): void {
-    const isList = this.scan.peek() === OPEN_ARRAY;
-    if (!readIsGiven(this.scan)) return;
+  private *readFallbacks(): Steps {
+    const { scan } = this;
+    const isList = scan.peek() === OPEN_ARRAY;
+    const start = scan.pos;
+    yield* this.input.otherModels.readField(scan, 'fallbacks');
+    if (!readIsGiven(scan.again(start, scan.pos))) return;
     this.isUnbounded = true;
     this.listsFallbacks = isList;
   }

@@ -1,6 +1,7 @@
 // Parses the cost from the body of generateContent, in one pass and without copying. The API accepts each field in both
 // camelCase and snake_case.
 
+import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
@@ -8,6 +9,7 @@ import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
+import { modelPath } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
@@ -37,7 +39,21 @@ const CONFIG_FIELDS = new JsonKeyTable([
   'response_json_schema',
   'thinkingConfig',
   'thinking_config',
+  'routingConfig',
+  'routing_config',
 ]);
+
+const MODEL_NAME = ['modelName', 'model_name'];
+/** In a `routingConfig` of Vertex AI. */
+const ROUTED_MODEL = modelPath(['manualMode', 'manual_mode'], MODEL_NAME);
+/** In its `retrieval` tool. */
+const RANKING_MODEL = modelPath(
+  ['vertexRagStore', 'vertex_rag_store'],
+  ['ragRetrievalConfig', 'rag_retrieval_config'],
+  ['ranking'],
+  ['llmRanker', 'llm_ranker'],
+  MODEL_NAME,
+);
 
 const THINKING_FIELDS = new JsonKeyTable(['thinkingBudget', 'thinking_budget']);
 
@@ -112,6 +128,7 @@ class GenerateRequest implements RequestReader<Field> {
       model: this.model,
       // Protocol buffers write 0 for "not set".
       maxOutputTokens: maxTokens > 0 ? Math.min(maxTokens, Number.MAX_SAFE_INTEGER) : undefined,
+      otherModels: this.input.otherModels.models,
       isUnbounded: this.toolsRunByProvider > 0,
       tier: this.tier,
       user: undefined,
@@ -130,7 +147,15 @@ class GenerateRequest implements RequestReader<Field> {
   }
 
   private *readTools(): Steps {
-    this.toolsRunByProvider = yield* this.input.readToolSets(FUNCTIONS);
+    this.toolsRunByProvider = yield* this.input.readToolSets(FUNCTIONS, RANKING_MODEL);
+  }
+
+  /** In any mode but the manual one, the provider chooses the model. */
+  private *readRouting(): Steps {
+    const { scan, input } = this;
+    const isGiven = scan.peek() === OPEN_OBJECT && !scan.isEmpty();
+    const named = yield* input.otherModels.readPath(scan, ROUTED_MODEL, 'fallback');
+    if (isGiven && named === undefined) input.otherModels.add(UNREADABLE_MODEL, 'fallback');
   }
 
   private readConfig(): Steps {
@@ -152,6 +177,9 @@ class GenerateRequest implements RequestReader<Field> {
           return readObjectInSteps(scan, THINKING_FIELDS, () => {
             cap.least = (readCount(scan) ?? 0) + 1;
           });
+        case 'routingConfig':
+        case 'routing_config':
+          return this.readRouting();
         default:
           input.readCode();
       }

@@ -9,10 +9,24 @@ import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
+import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readModel, readText, takeNull } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
+
+const CONTENT_FIELDS = [
+  'messages',
+  'prompt',
+  'suffix',
+  'prediction',
+  'tools',
+  'functions',
+  'response_format',
+  'web_search_options',
+  ...OTHER_MODEL_FIELDS,
+] as const;
+type ContentField = (typeof CONTENT_FIELDS)[number];
 
 const FIELDS = new JsonKeyTable([
   'model',
@@ -27,14 +41,7 @@ const FIELDS = new JsonKeyTable([
   'best_of',
   'service_tier',
   ...CALLER_FIELDS,
-  'messages',
-  'prompt',
-  'suffix',
-  'prediction',
-  'tools',
-  'functions',
-  'response_format',
-  'web_search_options',
+  ...CONTENT_FIELDS,
 ]);
 
 /**
@@ -94,7 +101,7 @@ class ChatRequest implements RequestReader<Field> {
   }
 
   read(field: Field): Steps<unknown> | undefined {
-    const { scan, input } = this;
+    const { scan } = this;
     switch (field) {
       case 'model':
         this.model = readModel(scan);
@@ -127,6 +134,16 @@ class ChatRequest implements RequestReader<Field> {
       case 'prompt_cache_key':
         this.caller.read(field);
         break;
+      default:
+        return this.readContent(field);
+    }
+    return undefined;
+  }
+
+  /** Consumes a field that reaches a model, or that names one. */
+  private readContent(field: ContentField): Steps<unknown> | undefined {
+    const { scan, input } = this;
+    switch (field) {
       case 'messages':
         return input.readMessages();
       case 'prompt':
@@ -142,6 +159,9 @@ class ChatRequest implements RequestReader<Field> {
         break;
       case 'web_search_options':
         this.searches = !takeNull(scan) && scan.skip();
+        break;
+      default:
+        return input.otherModels.readField(scan, field);
     }
     return undefined;
   }
@@ -159,7 +179,8 @@ class ChatRequest implements RequestReader<Field> {
     const call = toModelCall({
       model: this.model,
       maxOutputTokens: tokens === undefined ? undefined : Math.min(tokens * answers, Number.MAX_SAFE_INTEGER),
-      isUnbounded: this.searches,
+      otherModels: this.input.otherModels.models,
+      isUnbounded: this.searches || this.input.otherModels.hasHelper,
       tier: this.tier,
       user: this.caller.user,
       session: this.caller.session,

@@ -1,10 +1,12 @@
 // The `Endpoint` for POST /images/generations, /images/edits and /images/variations.
 
+import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
 import { exactly, NO_TOKENS, type Quoted } from '../../../../core/prices/quote.ts';
+import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import type { JsonScan } from '../../json/json-scan.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import { type MediaRequest, mediaEndpoint } from '../../media/media-endpoint.ts';
 import { countOf, type MediaFields, wordOf } from '../../media/media-fields.ts';
@@ -13,6 +15,7 @@ import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { OtherModelReader } from '../../read-request/other-models.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
 import { readTokenUsage } from '../token-usage.ts';
 import { readImageUsage } from './image-usage.ts';
@@ -21,7 +24,7 @@ const PICTURES = ['image', 'images', 'mask', 'markup'] as const;
 const NAMES = [
   ...PICTURES,
   ...(['model', 'prompt', 'n', 'size', 'quality', 'partial_images', 'stream'] as const),
-  ...(['output_format', 'complexity', 'user', 'safety_identifier'] as const),
+  ...(['output_format', 'complexity', 'user', 'safety_identifier', 'svg', 'svg[model]'] as const),
 ];
 type Name = (typeof NAMES)[number];
 
@@ -46,6 +49,8 @@ const STREAM: StreamShape = {
 };
 
 const MODEL = new JsonKeyTable(['model']);
+/** The field `svg` has only a few short settings. */
+const MAX_SVG_BYTES = 4_096;
 
 /** In a stream each finished image has its own report. An SVG is written by a second model, which is billed too. */
 class ImageUsage implements UsageCollector {
@@ -136,6 +141,7 @@ function read(fields: MediaFields<Name>): MediaRequest | undefined {
   };
   return {
     model,
+    otherModels: svgAuthorOf(fields),
     quote: {
       tokens,
       hasSeveralReports: count > 1,
@@ -144,6 +150,18 @@ function read(fields: MediaFields<Name>): MediaRequest | undefined {
     stream: word('stream') === 'true',
     user: word('safety_identifier') || word('user'),
   };
+}
+
+/** The model that writes an SVG. A form names it in `svg[model]`, or has `svg` as JSON. */
+function svgAuthorOf(fields: MediaFields<Name>): MediaRequest['otherModels'] {
+  const reader = new OtherModelReader();
+  reader.add(wordOf(fields.get('svg[model]'), ''), 'helper');
+  const svg = fields.get('svg');
+  if (svg === undefined) return reader.models;
+  const scan = svg.bytes.length > MAX_SVG_BYTES ? undefined : new JsonScan(svg.bytes);
+  if (scan !== undefined) atOnce(reader.readPath(scan, [MODEL], 'helper'));
+  if (scan?.atEnd() !== true) reader.add(UNREADABLE_MODEL, 'helper');
+  return reader.models;
 }
 
 function toUsage(textTokens: number, pictureTokens: number, outputTokens: number): Usage {

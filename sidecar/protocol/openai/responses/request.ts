@@ -8,14 +8,15 @@ import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
+import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
-import { imageModelIn } from './image-model.ts';
 
 const FIELDS = new JsonKeyTable([
   'model',
+  ...OTHER_MODEL_FIELDS,
   'stream',
   'background',
   'max_output_tokens',
@@ -84,7 +85,6 @@ class ResponsesRequest implements RequestReader<Field> {
   private tier: string | undefined = undefined;
   private hasStoredPrompt = false;
   private runsTools = false;
-  private imageModel: string | undefined = undefined;
 
   constructor(scan: JsonScan) {
     this.scan = scan;
@@ -142,20 +142,25 @@ class ResponsesRequest implements RequestReader<Field> {
         return this.readTools();
       case 'text':
         input.readCode();
+        break;
+      default:
+        return input.otherModels.readField(scan, field);
     }
     return undefined;
   }
 
   facts(closingBrace: number): RequestFacts {
     const { tokens, answers } = this.cap;
+    const { models, hasHelper, imageModel } = this.input.otherModels;
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
       // A stored prompt may name the model, which is then known only from the answer.
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
       // Ollama reads 0 as no cap, and OpenAI rejects it.
       maxOutputTokens: tokens ? Math.min(tokens * answers, Number.MAX_SAFE_INTEGER) : undefined,
-      isUnbounded: this.runsTools,
-      imageModel: this.imageModel,
+      otherModels: models,
+      isUnbounded: this.runsTools || hasHelper,
+      imageModel,
       tier: this.tier,
       user: this.caller.user,
       session: this.caller.session ?? this.conversation,
@@ -183,15 +188,7 @@ class ResponsesRequest implements RequestReader<Field> {
   }
 
   private *readTools(): Steps {
-    const { scan } = this;
-    const start = scan.pos;
-    let draws = false;
-    const isRunByCaller = (type: string): boolean => {
-      draws ||= type === 'image_generation';
-      return RUN_BY_CALLER.has(type);
-    };
-    this.runsTools = (yield* this.input.readTools(isRunByCaller)) > 0;
-    if (draws) this.imageModel = yield* imageModelIn(scan.again(start, scan.pos));
+    this.runsTools = (yield* this.input.readTools((type) => RUN_BY_CALLER.has(type))) > 0;
   }
 }
 

@@ -1,0 +1,29 @@
+// The models that a request can run besides the one that it asks for, and what each of them used.
+
+import type { CountedTokens } from './counted-tokens.ts';
+import type { Usage } from './usage.ts';
+
+/**
+ * How a request can run a model.
+ *
+ * - fallback: it may generate the response instead of the requested model. The response names it then.
+ * - helper: it may run as a tool, such as an advisor. The response reports its usage separately.
+ * - unreported-helper: like a helper, but the response does not say whether it ran.
+ */
+export type ModelRole = 'fallback' | 'helper' | 'unreported-helper';
+
+/** `model` is UNREADABLE_MODEL if the provider chooses it, or if its name cannot be read. */
+export type OtherModel = { readonly model: string; readonly role: ModelRole };
+
+/** The part of a call's usage that one model caused. The parts of a call add up to its whole cost. */
+export type ModelUsage = {
+  /** The model's name in the request; undefined if the response names none of the request's models. */
+  readonly requested: string | undefined;
+  /** The model's name in the response, if it has one. */
+  readonly served: string | undefined;
+  /** False for the model that generated the response. */
+  readonly isBeside: boolean;
+  readonly usage: Usage;
+  readonly tokens: CountedTokens;
+  readonly spendMicros: number | undefined;
+};

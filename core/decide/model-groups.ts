@@ -1,0 +1,165 @@
+// Divides the buckets of a request that can run several models into groups, one reservation for each.
+//
+// A request for Haiku with Opus as its fallback may have three groups: the buckets that count both models, those that
+// count only Haiku, and those that count only Opus. Each bucket is reserved once, and each group is finally charged for
+// what its own models used.
+
+import { UNREADABLE_MODEL } from '../call/call.ts';
+import { KNOWN_LEARNED, type OutputCap } from '../call/cost.ts';
+import type { ModelRole, ModelUsage } from '../call/other-models.ts';
+import type { CostVector } from '../call/unit.ts';
+import type { DecideRequest } from '../chain/decide-request.ts';
+import type { Denial } from '../denial/denial.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import { matchesAny } from '../policy/value/glob.ts';
+import { quoteModel } from './deny.ts';
+import { bucketIdOf } from './payer-call.ts';
+import { actualOf, UNSENT } from './settlement.ts';
+
+/** A request as it would be if it asked for only one of its models. */
+export type ModelRequest = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output' | 'ownServerFlag'> & {
+  readonly role: ModelRole | 'requested';
+};
+
+/** Such a request, and the limits that apply to it. */
+export type LimitedModel = ModelRequest & { readonly rules: readonly LimitRule[] };
+
+/** Buckets that count the same models. */
+export type ModelGroup = {
+  /** By `bucketIdOf`. */
+  readonly buckets: readonly string[];
+  readonly models: readonly { readonly model: string; readonly role: ModelRequest['role'] }[];
+  /** If the group counts a model that the provider chooses: the `match.models` of its limits. */
+  readonly globs: readonly string[] | undefined;
+};
+
+/** What to reserve for a group. */
+export type GroupRequest = Omit<ModelRequest, 'role'> &
+  Pick<DecideRequest, 'countedBy'> & { readonly group: ModelGroup };
+
+type Bucket = { readonly id: string; readonly rule: LimitRule; readonly models: LimitedModel[] };
+
+/** The first group whose buckets are not among the `reserved` ones; undefined if every bucket is. */
+export function nextGroup(
+  models: readonly LimitedModel[],
+  reserved: ReadonlySet<string>,
+): GroupRequest | undefined {
+  const open = bucketsOf(models).filter(({ id }) => !reserved.has(id));
+  const [first] = open;
+  if (first === undefined) return undefined;
+  const kindOf = (bucket: Bucket): string =>
+    JSON.stringify([bucket.models.map((each) => models.indexOf(each)), globsOf(bucket)]);
+  const same = open.filter((bucket) => kindOf(bucket) === kindOf(first));
+  // A model without a price stands for the group, so that a limit in dollars reports it.
+  const { call, metering, ownServerFlag, rules } = first.models.reduce((found, each) =>
+    found.metering === 'complete' && each.metering !== 'complete' ? each : found,
+  );
+  return {
+    call,
+    metering,
+    ownServerFlag,
+    ...highestCost(first.models),
+    countedBy: rules.filter(({ id }) => !same.some(({ rule }) => rule.id === id)).map(({ id }) => id),
+    group: {
+      buckets: same.map(({ id }) => id),
+      models: first.models.map(({ call: { model }, role }) => ({ model, role })),
+      globs: globsOf(first),
+    },
+  };
+}
+
+function bucketsOf(models: readonly LimitedModel[]): Bucket[] {
+  const buckets = new Map<string, Bucket>();
+  for (const each of models)
+    for (const rule of each.rules) {
+      // The requested model already stands for an unknown one in a limit that does not select by model.
+      if (isUnknown(each) && rule.match.models === undefined && rule.match.when === undefined) continue;
+      const id = bucketIdOf(rule, each.call);
+      const bucket = buckets.get(id) ?? { id, rule, models: [] };
+      bucket.models.push(each);
+      buckets.set(id, bucket);
+    }
+  return [...buckets.values()];
+}
+
+function isUnknown({ call, role }: ModelRequest): boolean {
+  return role !== 'requested' && call.model === UNREADABLE_MODEL;
+}
+
+function globsOf({ rule, models }: Bucket): readonly string[] | undefined {
+  return models.some(isUnknown) ? rule.match.models : undefined;
+}
+
+/** Reserves for the most expensive model. The lower bounds stay those of the first, because no other may run. */
+function highestCost(models: readonly ModelRequest[]): Pick<ModelRequest, 'cost' | 'output'> {
+  const cost = Array.from(models[0]?.cost ?? [], (amount, at) =>
+    at < KNOWN_LEARNED ? Math.max(...models.map((each) => each.cost[at] ?? 0)) : amount,
+  );
+  const caps = models.flatMap(({ output }) => output ?? []);
+  if (caps.length === 0) return { cost, output: undefined };
+  const highest = (of: (cap: OutputCap) => number): number => Math.max(...caps.map(of));
+  return {
+    cost,
+    output: {
+      tokens: highest(({ tokens }) => tokens),
+      least: highest(({ least }) => least),
+      leastBeside: highest(({ leastBeside }) => leastBeside),
+      isKept: caps.every(({ isKept }) => isKept),
+      price: {
+        inputMicros: highest(({ price }) => price.inputMicros),
+        outputMicrosPerMTok: highest(({ price }) => price.outputMicrosPerMTok),
+      },
+    },
+  };
+}
+
+/** Whether the group counts the model that the request asks for. */
+export function hasRequestedModel({ models }: ModelGroup): boolean {
+  return models.some(({ role }) => role === 'requested');
+}
+
+/**
+ * What a group is charged for a call that used `whole`. Without `parts` it is not known which models ran, so every
+ * group is charged everything. The requested model counts the request even if a fallback served it.
+ */
+export function actualOfGroup(
+  group: ModelGroup,
+  whole: CostVector | undefined,
+  parts: readonly ModelUsage[] | undefined,
+): CostVector | undefined {
+  const own = parts?.filter((part) => counts(group, part));
+  if (own === undefined || own.length === parts?.length) return whole;
+  if (own.length === 0) return hasRequestedModel(group) ? actualOf({ kind: 'failed' }) : UNSENT;
+  const sum = (of: (part: ModelUsage) => number): number => own.reduce((total, part) => total + of(part), 0);
+  return actualOf({
+    kind: 'used',
+    tokens: {
+      input: sum(({ tokens }) => tokens.input),
+      cacheReads: sum(({ tokens }) => tokens.cacheReads),
+      output: sum(({ tokens }) => tokens.output),
+    },
+    spendMicros: sum(({ spendMicros = 0 }) => spendMicros),
+  });
+}
+
+/** Usage under a name that the request does not have, such as the target of an alias, counts wherever it may belong. */
+function counts({ models, globs }: ModelGroup, { requested, served, isBeside }: ModelUsage): boolean {
+  return models.some(({ model, role }) => {
+    if (role === 'unreported-helper') return true;
+    if (requested !== undefined) return model === requested;
+    if (role !== 'requested' && model === UNREADABLE_MODEL)
+      return served === undefined || matchesAny(globs, served);
+    return isBeside || role !== 'helper';
+  });
+}
+
+/** Adds to the denial of a group's limit which model it is about, if that is not the requested one. */
+export function toGroupDenial(denial: Denial, group: ModelGroup): Denial {
+  const [first] = group.models;
+  if (first === undefined || first.role === 'requested' || denial.detail !== '') return denial;
+  const detail =
+    first.model === UNREADABLE_MODEL
+      ? 'The request lets the provider choose a model, so every limit on models applies: name each model in the request.'
+      : `The limit applies to the model ${quoteModel(first.model)}, which the request can run as a ${first.role === 'fallback' ? 'fallback' : 'tool'}: remove it from the request.`;
+  return { ...denial, detail };
+}

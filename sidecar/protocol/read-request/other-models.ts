@@ -1,0 +1,202 @@
+// Finds the models that a request can run besides its `model`: fallbacks, and the models of the provider's own tools.
+//
+// The fields are those of Anthropic, OpenAI, OpenRouter, Vertex AI, Vercel's AI Gateway and LiteLLM's proxy. They are
+// read in every API that can have them, whatever the upstream is, because gateways pass them on.
+
+import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import type { ModelRole, OtherModel } from '../../../core/call/other-models.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
+import { readFieldsInSteps, readObjectInSteps, takeType } from '../json/json-fields.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
+import type { JsonScan } from '../json/json-scan.ts';
+import type { CallFacts } from '../protocol.ts';
+import { MAX_NAME_LENGTH, readIsGiven, readText, takeNull } from './request-fields.ts';
+
+const QUOTE = 0x22;
+const OPEN_ARRAY = 0x5b;
+const OPEN_OBJECT = 0x7b;
+
+/** More than any provider accepts. Further models count as one unknown model, which bounds the work for a request. */
+const MAX_MODELS = 16;
+
+/** The keys that lead to the names of models, one table for each level of objects. Lists on the way are entered. */
+export type ModelPath = readonly JsonKeyTable[];
+
+/** Each argument has the spellings of one key. */
+export function modelPath(...levels: readonly (readonly string[])[]): ModelPath {
+  return levels.map((names) => new JsonKeyTable(names));
+}
+
+const MODEL = modelPath(['model']);
+const SVG_MODEL = modelPath(['svg'], ['model']);
+const PARAMETER_MODELS = modelPath(['parameters'], ['model', 'analysis_models']);
+const GATEWAY_MODELS = modelPath(['gateway'], ['models']);
+
+/** The model of the `image_generation` tool, if the request names none. */
+export const TOOL_IMAGE_MODEL = 'chatgpt-image-latest';
+
+/** A kind of tool that runs a model. `otherwise` runs if the tool names none; by default that is the requested one. */
+type ModelTool = { readonly path: ModelPath; readonly role: ModelRole; readonly otherwise?: string };
+
+const ADVISOR: ModelTool = { path: MODEL, role: 'helper', otherwise: UNREADABLE_MODEL };
+const AT_OPENROUTER = { path: PARAMETER_MODELS, role: 'unreported-helper' } as const;
+
+const MODEL_TOOLS: ReadonlyMap<string, ModelTool> = new Map<string, ModelTool>([
+  ['image_generation', { path: MODEL, role: 'helper', otherwise: TOOL_IMAGE_MODEL }],
+  ['openrouter:advisor', { ...AT_OPENROUTER, otherwise: UNREADABLE_MODEL }],
+  ['openrouter:fusion', AT_OPENROUTER],
+  ['openrouter:image_generation', { ...AT_OPENROUTER, otherwise: 'openai/gpt-5-image' }],
+  ['openrouter:subagent', AT_OPENROUTER],
+]);
+
+/** A conversation can define such a tool only in an object with one of these types. */
+export const MODEL_TOOL_TYPES: readonly string[] = ['tool_definition', ...MODEL_TOOLS.keys()];
+
+/** Whether a tool of this type runs a model. */
+export function runsModel(type: string): boolean {
+  return toModelTool(type) !== undefined;
+}
+
+function toModelTool(type: string): ModelTool | undefined {
+  return type.startsWith('advisor_') ? ADVISOR : MODEL_TOOLS.get(type);
+}
+
+/** The keys that lead from a message to a tool that it defines, and the most objects on that way. */
+const TO_DEFINITIONS = new JsonKeyTable(['content', 'tool_changes', 'tool', 'definition', 'tools']);
+const MAX_DEFINITION_DEPTH = 5;
+
+/** The top-level fields that `OtherModelReader.readField` reads. */
+export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'providerOptions'] as const;
+
+/** Collects the other models of one request. */
+export class OtherModelReader {
+  /** The model of the `image_generation` tool; undefined without that tool. */
+  imageModel: string | undefined;
+  /** A tool runs a model, so no output cap bounds the call's cost. */
+  hasHelper = false;
+  #models: OtherModel[] | undefined;
+
+  /** For `CallFacts.otherModels`. */
+  get models(): readonly OtherModel[] | undefined {
+    return this.#models;
+  }
+
+  /** Consumes the value of a top-level field. */
+  *readField(scan: JsonScan, field: (typeof OTHER_MODEL_FIELDS)[number]): Steps {
+    if (field === 'providerOptions') yield* this.readPath(scan, GATEWAY_MODELS, 'fallback');
+    else if (field !== 'preset' && scan.peek() === OPEN_ARRAY)
+      yield* readItems(scan, () => this.#readFallback(scan));
+    // The provider has the list: that of a preset, or its own for `fallbacks: "default"`.
+    else if (readIsGiven(scan)) this.add(UNREADABLE_MODEL, 'fallback');
+  }
+
+  /** Consumes a value, and adds the models at `path` in it. Returns the last of them, if there is any. */
+  *readPath(scan: JsonScan, path: ModelPath, role: ModelRole): Steps<string | undefined> {
+    let last: string | undefined;
+    yield* readNames(scan, path, (name) => {
+      last = this.add(name, role) ?? last;
+    });
+    return last;
+  }
+
+  /** Reads a tool for whose `type` `runsModel` is true. `outer` has just consumed it, from `start` on. */
+  *readTool(outer: JsonScan, start: number, type: string): Steps {
+    const tool = toModelTool(type);
+    if (tool === undefined) return;
+    const [scan, svgScan] = [outer.again(start, outer.pos), outer.again(start, outer.pos)];
+    const named = yield* this.readPath(scan, tool.path, tool.role);
+    const model = named ?? this.add(tool.otherwise ?? '', tool.role);
+    this.hasHelper = true;
+    if (type === 'image_generation') {
+      this.imageModel ??= model;
+      yield* this.readPath(svgScan, SVG_MODEL, 'unreported-helper');
+    }
+    // A preset or a plugin may fill the panel of a fusion, whatever the tool names.
+    if (type === 'openrouter:fusion' || (scan.problem ?? svgScan.problem) !== undefined)
+      this.add(UNREADABLE_MODEL, 'unreported-helper');
+  }
+
+  /** Reads the tools that messages define. `scan` is a second scan of the list of messages. */
+  *readConversation(scan: JsonScan): Steps {
+    yield* this.#findTools(scan, MAX_DEFINITION_DEPTH);
+    if (scan.problem !== undefined) this.add(UNREADABLE_MODEL, 'unreported-helper');
+  }
+
+  /** Adds a model by the name that the request gives it. Returns the name that limits see; undefined for ''. */
+  add(written: string, role: ModelRole): string | undefined {
+    if (written === '') return undefined;
+    this.#models ??= [];
+    const models = this.#models;
+    const has = (name: string): boolean => models.some((each) => each.model === name && each.role === role);
+    if (has(written)) return written;
+    const isReadable = models.length < MAX_MODELS && toPrintable(written, MAX_NAME_LENGTH) === written;
+    const model = isReadable ? written : UNREADABLE_MODEL;
+    if (!has(model)) models.push({ model, role });
+    return model;
+  }
+
+  /** An entry is a name, or an object with a `model`. */
+  *#readFallback(scan: JsonScan): Steps {
+    const isName = scan.peek() === QUOTE;
+    const model = yield* this.readPath(scan, isName ? [] : MODEL, 'fallback');
+    if (model === undefined && !isName) this.add(UNREADABLE_MODEL, 'fallback');
+  }
+
+  *#findTools(scan: JsonScan, depth: number): Steps {
+    if (scan.peek() === OPEN_ARRAY) return yield* readItems(scan, () => this.#findTools(scan, depth));
+    const isObject = scan.peek() === OPEN_OBJECT;
+    const start = scan.pos;
+    const type = (yield* takeType(scan)) ?? '';
+    if (!isObject || scan.problem !== undefined) return;
+    if (runsModel(type)) return yield* this.readTool(scan, start, type);
+    const inner = scan.again(start, scan.pos);
+    if (depth > 1) yield* readFieldsInSteps(inner, TO_DEFINITIONS, () => this.#findTools(inner, depth - 1));
+    if (inner.problem !== undefined) scan.fail(inner.problem);
+  }
+}
+
+/** Consumes a value, and calls `found` for each name at `path` in it. */
+function* readNames(scan: JsonScan, path: ModelPath, found: (name: string) => void): Steps {
+  const [keys, ...rest] = path;
+  if (takeNull(scan)) return;
+  if (scan.peek() === OPEN_ARRAY) yield* readItems(scan, () => readNames(scan, path, found));
+  else if (keys === undefined) found(readText(scan) ?? UNREADABLE_MODEL);
+  else yield* readObjectInSteps(scan, keys, () => readNames(scan, rest, found));
+}
+
+/** Consumes a list. A list inside it is skipped: no API has one, and it would let the recursion grow without bound. */
+function* readItems(scan: JsonScan, readItem: () => Steps): Steps {
+  scan.enterArray();
+  while (scan.nextItem()) {
+    if (scan.peek() === OPEN_ARRAY) scan.skip();
+    else yield* readItem();
+    if (scan.isDue()) yield;
+  }
+}
+
+/** Names under which the provider chooses the model: the routers of OpenRouter, Azure, Bedrock and Vertex AI, and presets. */
+const ROUTER =
+  /^openrouter\/(?!free$|.*-alpha$)[^/]+$|@preset\/|^model-router$|prompt-router\/|^model-optimizer/;
+
+/**
+ * The models to check besides the requested one: the other models of the call, and an unknown one if any of its models
+ * is a router. Undefined if there are none.
+ */
+export function modelsBeside({
+  model: requested,
+  otherModels: listed,
+}: Pick<CallFacts, 'model' | 'otherModels'>): readonly OtherModel[] | undefined {
+  if (listed === undefined && !ROUTER.test(requested)) return undefined;
+  const routed = [{ model: requested, role: 'fallback' } as const, ...(listed ?? [])]
+    .filter(({ model }) => ROUTER.test(model))
+    // The response of a fusion names only the last of its models.
+    .map(
+      ({ model, role }): OtherModel => ({
+        model: UNREADABLE_MODEL,
+        role: model.startsWith('openrouter/fusion') ? 'unreported-helper' : role,
+      }),
+    );
+  const others = [...(listed ?? []), ...routed].filter(({ model }) => model !== requested);
+  return others.length === 0 ? undefined : others;
+}

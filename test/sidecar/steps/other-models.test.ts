@@ -1,0 +1,185 @@
+// Limits on the fallbacks and helpers of a request, through a real sidecar. The prices are the test's own.
+
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import Anthropic from '@anthropic-ai/sdk';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { readGauges, readMetric, readUsed } from '../front-ends/http/books.ts';
+import { type Governed, policyOf, startGoverned } from '../governed.ts';
+import { post } from '../providers/world.ts';
+import { until } from '../until.ts';
+
+const MODELS = {
+  small: { inputPerMTok: '1', outputPerMTok: '2' },
+  large: { inputPerMTok: '10', outputPerMTok: '20' },
+  painter: { inputPerMTok: '100', outputPerMTok: '200' },
+};
+/** The micro-dollars of TOKENS. */
+const [SMALL, LARGE] = [1_200, 12_000];
+const TOKENS = { input_tokens: 1_000, output_tokens: 100 };
+
+const folder = mkdtempSync(join(tmpdir(), 'flyball-other-models-'));
+const prices = join(folder, 'prices.json');
+writeFileSync(prices, JSON.stringify({ date: '2026-12-27', models: MODELS }));
+
+let reply: object = {};
+const received: Record<string, unknown>[] = [];
+const upstream = createServer(async (request, response) => {
+  received.push(JSON.parse(await text(request)));
+  response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(reply));
+}).listen(0, '127.0.0.1');
+await once(upstream, 'listening');
+// A server on a port has an address with a port.
+const origin = `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`;
+
+afterAll(() => {
+  upstream.close();
+  rmSync(folder, { recursive: true });
+});
+
+async function start(...limits: string[]): Promise<Governed> {
+  received.length = 0;
+  const upstreams = new Map(
+    ['openai', 'anthropic'].map((api) => [api, Object.assign(new URL(origin), { api })]),
+  );
+  const governed = await startGoverned({
+    policies: policyOf(limits),
+    settings: { prices, grace: 0, upstreams },
+  });
+  onTestFinished(() => governed.close());
+  return governed;
+}
+
+function budget(name: string, limit: string, more = ''): string {
+  return `{name: ${name}, unit: USD, budget: {limit: "${limit}", period: Day}, ${more}}`;
+}
+
+const only = (model: string): string => `match: {models: [${model}]}`;
+const NO_LARGE = `{name: no-large, ${only('large')}, unit: Requests, budget: {limit: 0, period: Day}}`;
+const BUDGETS = [
+  budget('all', '9.00'),
+  budget('small', '9.00', only('small')),
+  budget('large', '9.00', only('large')),
+];
+const HI = { model: 'small', max_tokens: 100, messages: [{ role: 'user' as const, content: 'hi' }] };
+const ADVISOR = { type: 'advisor_20260301', name: 'advisor', model: 'large' } as const;
+
+/** Makes a chat completion that `served` generates, and waits until it is settled. */
+async function chat(governed: Governed, fields: object, served = 'small') {
+  reply = { model: served, choices: [], usage: { prompt_tokens: 1_000, completion_tokens: 100 } };
+  const response = await post(`${governed.url}/openai/v1/chat/completions`, { ...HI, ...fields });
+  const body = await response.text();
+  await untilSettled(governed);
+  return { status: response.status, reason: response.headers.get('flyball-reason'), body };
+}
+
+function untilSettled(governed: Governed): Promise<unknown> {
+  return until(
+    () => readGauges(governed),
+    ([open]) => open === 0,
+  );
+}
+
+function claudeAt({ url }: Governed): Anthropic['beta']['messages'] {
+  return new Anthropic({ baseURL: `${url}/anthropic`, apiKey: 'k', maxRetries: 0 }).beta.messages;
+}
+
+describe('a model that a limit of 0 forbids', () => {
+  it('does not run as a fallback, and the denial names it', async () => {
+    const governed = await start(NO_LARGE, '{name: calls, unit: Requests, budget: {limit: 9, period: Day}}');
+    const { status, body } = await chat(governed, { models: ['small', 'large'] });
+    expect([status, received.length]).toEqual([403, 0]);
+    expect(body).toContain('the model \\"large\\", which the request can run as a fallback');
+    expect((await readUsed(governed)).calls ?? 0).toBe(0);
+    expect((await chat(governed, { models: ['small', 'painter'] })).status).toBe(200);
+  });
+
+  it.each([
+    { tools: [ADVISOR] },
+    { fallbacks: [{ model: 'large' }] },
+    { fallbacks: 'default' as const },
+  ])('does not run for the SDK of Anthropic: %j', async (fields) => {
+    const call = claudeAt(await start(NO_LARGE)).create({ ...HI, ...fields });
+    await expect(call).rejects.toMatchObject({ status: 403 });
+    expect(received).toEqual([]);
+  });
+
+  it('does not run if the limit selects it by an expression', async () => {
+    const governed = await start(budget('no', '0', `match: {when: 'call.model == "large"'}`));
+    expect((await chat(governed, { models: ['large'] })).status).toBe(403);
+  });
+});
+
+describe('the bill of a request with several models', () => {
+  it.each([
+    ['small', { all: SMALL, small: SMALL, large: 0 }],
+    ['large-2026-01-01', { all: LARGE, small: 0, large: LARGE }],
+    ['an-alias', { all: SMALL, small: SMALL, large: SMALL }],
+  ])('goes to the limits of the model that ran: %s', async (served, expected) => {
+    const governed = await start(...BUDGETS);
+    await chat(governed, { models: ['large'] }, served);
+    expect(await readUsed(governed)).toEqual(expected);
+  });
+
+  it('is divided between a model and its advisor, in limits and in metrics', async () => {
+    const governed = await start(...BUDGETS);
+    const iterations = [{ type: 'advisor_message', model: 'large', ...TOKENS }];
+    reply = { type: 'message', model: 'small', content: [], usage: { ...TOKENS, iterations } };
+    await claudeAt(governed).create({ ...HI, tools: [ADVISOR] });
+    await untilSettled(governed);
+    expect(await readUsed(governed)).toEqual({ all: SMALL + LARGE, small: SMALL, large: LARGE });
+    const outputOf = (model: string) =>
+      readMetric(governed, 'flyball_tokens_total', { model, direction: 'output' });
+    expect([await outputOf('small'), await outputOf('large')]).toEqual([100, 100]);
+  });
+
+  it('goes in full to the limits of a helper whose usage is not reported', async () => {
+    const governed = await start(...BUDGETS);
+    await chat(governed, { tools: [{ type: 'openrouter:advisor', parameters: { model: 'large' } }] });
+    expect(await readUsed(governed)).toEqual({ all: SMALL, small: SMALL, large: SMALL });
+  });
+
+  it('goes to the limits that match the model that a router chose', async () => {
+    const governed = await start(...BUDGETS);
+    await chat(governed, { preset: 'mine' }, 'large');
+    expect((await readUsed(governed)).large).toBe(LARGE);
+    await chat(governed, { preset: 'mine' }, 'painter');
+    expect((await readUsed(governed)).large).toBe(LARGE);
+  });
+
+  it('exhausts the bucket of the fallback under a limit per model, which then denies the request', async () => {
+    const governed = await start(budget('each', '0.01', 'per: [model]'));
+    expect((await chat(governed, { models: ['large'] }, 'large')).status).toBe(200);
+    expect((await chat(governed, { models: ['large'] })).reason).toBe('BUDGET_EXHAUSTED');
+    expect((await chat(governed, {})).status).toBe(200);
+  });
+});
+
+describe('a limit in dollars', () => {
+  it('denies a fallback without a price, and names it', async () => {
+    const { reason, body } = await chat(await start(budget('all', '9.00')), { models: ['mystery'] });
+    expect(reason).toBe('MODEL_WITHOUT_PRICE');
+    expect(body).toContain('mystery');
+  });
+
+  it('lowers the output cap for the most expensive fallback, if it is strict', async () => {
+    const governed = await start(budget('all', '0.10', 'reserve: Strict'));
+    await chat(governed, { max_tokens: 20_000 });
+    await chat(governed, { max_tokens: 20_000, models: ['large'] });
+    const [alone, withFallback] = received.map(({ max_tokens }) => Number(max_tokens));
+    expect(alone).toBe(20_000);
+    expect(withFallback).toBeGreaterThan(4_500);
+    expect(withFallback).toBeLessThan(5_000);
+  });
+
+  it('denies a helper, whose cost no cap bounds, if it is strict', async () => {
+    const governed = await start(budget('all', '9.00', 'reserve: Strict'));
+    const tools = [{ type: 'openrouter:subagent', parameters: { model: 'large' } }];
+    expect((await chat(governed, { tools })).reason).toBe('COST_NOT_BOUNDED');
+  });
+});
