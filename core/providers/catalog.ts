@@ -18,6 +18,8 @@ export type CatalogProvider = {
   readonly isShared?: boolean;
   /** Set if the user's account determines the host. It is captured only when all these variables are set. */
   readonly hostVariables?: readonly string[];
+  /** Its responses report their cost in dollars, which includes fees that no token count shows. */
+  readonly reportsCost?: boolean;
   readonly isSubscription?: boolean;
 };
 

@@ -124,6 +124,7 @@ def to_table_row(row):
         "protocol": facts.get("protocol"),
         "isShared": facts.get("shared"),
         "hostVariables": facts.get("host_variables"),
+        "reportsCost": facts.get("reports_cost"),
         "isSubscription": bool(SUBSCRIPTION.search(row.name)),
     }
     return {key: value for key, value in fields.items() if value}

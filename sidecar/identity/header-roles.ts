@@ -56,9 +56,18 @@ export type HeaderRoles = (name: string) => Role | undefined;
 /** The fixed roles, plus those of the headers that clients of these services send. */
 export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
   const roles = new Map(FIXED_ROLES);
-  for (const { sessionNames, keyHeaders, timeoutHeaders, retryCountHeader, tierHeaders = [] } of services) {
+  for (const service of services) {
+    const {
+      sessionNames,
+      keyHeaders,
+      timeoutHeaders,
+      retryCountHeader,
+      tierHeaders = [],
+      modelHeaders = [],
+    } = service;
     for (const name of [...sessionNames, ...keyHeaders]) if (name !== IN_BODY) roles.set(name, 'identity');
-    for (const name of [...timeoutHeaders, retryCountHeader, ...tierHeaders]) roles.set(name, 'reading');
+    for (const name of [...timeoutHeaders, retryCountHeader, ...tierHeaders, ...modelHeaders])
+      roles.set(name, 'reading');
   }
   // V8 interns the key of each lookup in a Map, which costs more than comparing the few names of one length.
   const byLength: [string, Role][][] = [];

@@ -37,11 +37,14 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  */
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
-  | { readonly kind: 'late'; readonly billing: string; load(): Promise<Endpoint> }
+  | { readonly kind: 'late'; readonly billing: string; load(headers: RouteHeaders): Promise<Endpoint> }
   | { readonly kind: 'free' }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
   | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
   | { readonly kind: 'invalid'; readonly problem: string };
+
+/** The values of a request's `Service.modelHeaders`, among others, by lower-case name. */
+export type RouteHeaders = ReadonlyMap<string, string>;
 
 /** The facts of one call, parsed from its request. They contain no text of the prompt. */
 export type CallFacts = {
@@ -306,6 +309,8 @@ export type Service = {
   readonly retryCountHeader: string;
   /** Headers in which clients ask for a service tier. */
   readonly tierHeaders?: readonly string[];
+  /** Headers that name the model or ask for a stream, in an API whose body does not. */
+  readonly modelHeaders?: readonly string[];
   /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
   /** Set if requests to `globalOrigin` belong at the host of the region that their path names. */

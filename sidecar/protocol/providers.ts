@@ -38,6 +38,8 @@ import { openai } from './openai/protocol.ts';
 import type { Service } from './protocol.ts';
 import { routePatterns } from './route-patterns.ts';
 import { BEDROCK_TIER_HEADERS } from './tier.ts';
+import { LANGUAGE_MODEL_HEADER, MODEL_HEADER, STREAM_HEADER } from './vercel/headers.ts';
+import { vercel } from './vercel/protocol.ts';
 import { vertex } from './vertex/protocol.ts';
 import { REGIONS } from './vertex/regions.ts';
 
@@ -394,16 +396,19 @@ const FROM_CATALOG = {
   freePosts: [],
 } as const;
 
+const VERCEL = { protocol: vercel, modelHeaders: [LANGUAGE_MODEL_HEADER, MODEL_HEADER, STREAM_HEADER] };
+
 function fromCatalog(catalog: CatalogProvider): Provider {
-  const { name, keys = [], isSubscription = false } = catalog;
+  const { name, keys = [], protocol, reportsCost, isSubscription = false } = catalog;
   return {
     ...FROM_CATALOG,
     name,
     catalog,
     isSubscription,
     ...(keys[0] && { keyVariable: keys[0] }),
-    sellerAt: () => ({ name, billing: 'list' }),
+    sellerAt: () => ({ name, billing: reportsCost ? 'reported' : 'list' }),
     protocol: catalogProtocol,
+    ...(protocol === 'vercel' && VERCEL),
   };
 }
 

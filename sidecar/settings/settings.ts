@@ -23,7 +23,7 @@ import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { webhookKeys } from '../../lib/runtime/webhook-keys.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { UNPRICED_MODELS } from '../protocol/meter/prices.ts';
-import { BUILT_IN_PROVIDERS, OTHER_SERVICE } from '../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { controlUrls } from './control-addresses.ts';
 
 /** The address of a sidecar that uses the default port. */
@@ -43,7 +43,11 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   };
 }
 
-const knownRoleOf = createHeaderRoles([...BUILT_IN_PROVIDERS, OTHER_SERVICE]);
+// The catalog's other providers have the headers of the built-in ones.
+const knownRoleOf = createHeaderRoles([
+  ...PROVIDERS.filter(({ catalog }) => catalog === undefined || catalog.protocol !== undefined),
+  OTHER_SERVICE,
+]);
 
 /** Parses a header name into lower case. Headers that already have a meaning are rejected. */
 function headerName(): SettingParser<string> {

@@ -4,7 +4,7 @@ import type { LookupFunction } from 'node:net';
 import { catalogApisAt, closestApi } from '../../core/providers/hosts.ts';
 import { MAX_HEAD_BYTES } from '../../lib/runtime/head-size.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
-import { OTHER_SERVICE } from '../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { ConnectionPool } from '../transport/http1/connection-pool.ts';
 import type {
   Dispatcher,
@@ -99,10 +99,10 @@ export function createUpstream(name: string, url: URL, service: Service, options
 }
 
 /** OpenAI's and Anthropic's SDKs are often pointed at another provider, whose prices then apply. */
-function catalogSellerAt({ hostname, pathname }: URL, service: Service): Seller | undefined {
-  const provider =
-    service === OTHER_SERVICE ? undefined : closestApi(catalogApisAt(hostname), pathname)?.provider;
-  return provider && { name: provider.name, billing: 'list' };
+function catalogSellerAt(url: URL, service: Service): Seller | undefined {
+  if (service === OTHER_SERVICE) return undefined;
+  const name = closestApi(catalogApisAt(url.hostname), url.pathname)?.provider.name;
+  return PROVIDERS.find((provider) => provider.name === name)?.sellerAt?.(url);
 }
 
 function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {

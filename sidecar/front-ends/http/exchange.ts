@@ -116,7 +116,7 @@ export class Exchange implements OpenCall {
         return;
       case 'late':
         // Without the code that reads the call, its cost is unknown.
-        void route.load().then(
+        void route.load(this.#request.headers.single).then(
           (endpoint) => this.#ended && this.#toModelCall(endpoint).read(),
           () => this.#decide({ facts: NOT_READ, isUnreadable: true }),
         );

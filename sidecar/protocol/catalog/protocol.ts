@@ -15,13 +15,20 @@ const ENDING_SEGMENTS = [3, 2, 1];
 /** Other APIs have messages too, such as those of a thread. */
 const OTHER_MESSAGES = /\/(?!(?:v\d+|anthropic)\/)[^/]+\/messages$/;
 
+/** With an empty or a dot segment, the end of a path does not show which endpoint a server selects. */
+const AMBIGUOUS_SEGMENT = /\/\.{0,2}\//;
+
 const GEMINI_ENDING = /\/models\/[^/]+:[a-zA-Z]+$/;
+
+/** A POST is free only directly below the root or a version, where no server can read its path as another one. */
+const PLAIN_PREFIX = /^(?:(?:\/[\w-]+)*\/v\d+)?$/;
 
 const FREE_POSTS = routePatterns('/files', '/batches/ID/cancel', '/tokenize', '/tokenizer', '/moderations');
 
 const compatibleRoute = createRoute({});
 
 function route(method: string, path: string): Route | undefined {
+  if (AMBIGUOUS_SEGMENT.test(path)) return undefined;
   const [geminiEnding] = GEMINI_ENDING.exec(path) ?? [];
   if (geminiEnding !== undefined) return gemini.route(method, `/v1beta${geminiEnding}`);
   if (OTHER_MESSAGES.test(path)) return undefined;
@@ -29,8 +36,10 @@ function route(method: string, path: string): Route | undefined {
   for (const count of ENDING_SEGMENTS) {
     const ending = `/${segments.slice(-count).join('/')}`;
     const found = compatibleRoute(method, ending);
+    const isFree =
+      found?.kind === 'free' || (method === 'POST' && FREE_POSTS.some((free) => free.test(ending)));
+    if (isFree) return PLAIN_PREFIX.test(path.slice(0, -ending.length)) ? FREE : undefined;
     if (found !== undefined) return found;
-    if (method === 'POST' && FREE_POSTS.some((free) => free.test(ending))) return FREE;
   }
   return undefined;
 }

@@ -1,4 +1,4 @@
-// Reads the cost that OpenRouter and xAI report in a usage object.
+// Reads the cost that OpenRouter, Perplexity, Vercel and xAI report in a usage object.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
@@ -15,6 +15,10 @@ export function isCostField(name: string): name is CostField {
   return COST_FIELDS.some((field) => field === name);
 }
 
+const OPEN_OBJECT = 0x7b;
+
+/** Perplexity's `cost` is an object. */
+const TOTAL_COST = new JsonKeyTable(['total_cost']);
 const UPSTREAM_COST = new JsonKeyTable(['upstream_inference_cost']);
 
 /** xAI counts in ticks. Dollars are rounded to ticks first, so that the error of a float adds no micro-dollar. */
@@ -30,6 +34,10 @@ export class ReportedCost {
 
   read(scan: JsonScan, field: CostField): void {
     if (field === 'is_byok') this.hasOwnKey = readFlag(scan);
+    else if (field === 'cost' && scan.peek() === OPEN_OBJECT)
+      readFieldsIfObject(scan, TOTAL_COST, () => {
+        this.ticks = readTicks(scan, TICKS_PER_USD) ?? this.ticks;
+      });
     else if (field !== 'cost_details')
       this.ticks = readTicks(scan, field === 'cost' ? TICKS_PER_USD : 1) ?? this.ticks;
     else

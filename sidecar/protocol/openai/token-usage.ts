@@ -27,9 +27,10 @@ const USAGE_KEYS = new JsonKeyTable([
   'output_tokens',
   'total_tokens',
   'reasoning_tokens',
-  // The fields in which Moonshot and DeepSeek report cache reads.
+  // The fields in which Moonshot, DeepSeek and Databricks report cache reads.
   'cached_tokens',
   'prompt_cache_hit_tokens',
+  'cache_read_input_tokens',
   'prompt_tokens_details',
   'input_tokens_details',
   // As transcriptions spell it.
@@ -122,6 +123,7 @@ function readField(scan: JsonScan, counts: Counts, field: Field): void {
       return;
     case 'cached_tokens':
     case 'prompt_cache_hit_tokens':
+    case 'cache_read_input_tokens':
       counts.cached = readAbove(scan, counts.cached);
       return;
     case 'cache_write_tokens':

@@ -9,7 +9,7 @@ import { TextTally } from './text-tally.ts';
 type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
 
 /** The keys of all APIs, which do not conflict. An unlisted key counts as text, so no input goes uncounted. */
-const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
+const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'])[] = [
   // Metadata, or not charged.
   ['role', 'nothing'],
   ['type', 'type'],
@@ -42,8 +42,11 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
   ['fileData', 'media'],
   // Reasoning that only the provider can read: as opaque as an image.
   ['encrypted_content', 'media'],
+  ['reasoningEncryptedContent', 'media'],
   // The source of an Anthropic image or document.
   ['source', 'source'],
+  // A file of the AI SDK, or any text.
+  ['data', 'data'],
 ];
 const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
@@ -84,6 +87,7 @@ export class ContentVisitor implements JsonVisitor {
   /** Objects that may define a tool that runs a model. */
   modelTools = 0;
   private readonly bytes: Buffer;
+  private readonly fileDepths: readonly number[];
   private depth = 0;
   /** How the next value counts: set by its key; text for the items of arrays. */
   private next: Treatment = 'text';
@@ -94,7 +98,9 @@ export class ContentVisitor implements JsonVisitor {
   private source: Source | undefined = undefined;
   private beforeItem: readonly number[] = [];
 
-  constructor(bytes: Buffer) {
+  /** `fileDepths` are the numbers of enclosing containers at which a `data` member is a file. */
+  constructor(bytes: Buffer, fileDepths: readonly number[] = []) {
+    this.fileDepths = fileDepths;
     this.bytes = bytes;
   }
 
@@ -103,7 +109,9 @@ export class ContentVisitor implements JsonVisitor {
     const source = this.openSource();
     if (source === undefined) {
       const index = KEYS.find(this.bytes, start, end);
-      this.next = index < 0 ? 'text' : (TREATMENT_OF[index] ?? 'text');
+      const treatment = index < 0 ? 'text' : (TREATMENT_OF[index] ?? 'text');
+      if (treatment !== 'data') this.next = treatment;
+      else this.next = this.fileDepths.includes(this.depth) ? 'media' : 'text';
     } else {
       source.key = SOURCE_KEYS.find(this.bytes, start, end);
       this.next = source.key === SOURCE_CONTENT ? 'text' : 'field';

@@ -29,9 +29,10 @@ export class InputMeter {
   private references = 0;
   private repeatedBytes = 0;
 
-  constructor(scan: JsonScan) {
+  /** For `fileDepths`, see `ContentVisitor`. */
+  constructor(scan: JsonScan, fileDepths?: readonly number[]) {
     this.scan = scan;
-    this.visitor = new ContentVisitor(scan.bytes);
+    this.visitor = new ContentVisitor(scan.bytes, fileDepths);
   }
 
   /** Consumes the value of `messages`, or the `input` of a response: a list of items, or one text. */

@@ -33,8 +33,15 @@ export function restoreTurns(
   request.set(field, restored);
 }
 
+/** The request field that holds the messages, and the role of a message with tool results. */
+export type MessageLayout = { readonly field: string; readonly resultRole: string };
+
+const USUAL_LAYOUT: MessageLayout = { field: 'messages', resultRole: 'user' };
+
 /** How an API writes messages whose content is a list of blocks, as Anthropic and Bedrock do. */
 export type MessageForms = PartForms & {
+  /** Default: `messages`, with results in user messages. */
+  readonly layout?: MessageLayout;
   isResult(block: JsonObject): boolean;
   /** A part as a request must have it. */
   toBlock(part: JsonObject): JsonObject;
@@ -45,6 +52,7 @@ export function restoreMessages(
   withheld: WithheldCalls,
   forms: MessageForms,
 ): void {
+  const { field, resultRole } = forms.layout ?? USUAL_LAYOUT;
   const restore = (message: JsonObject): RestoredTurn[] => {
     if (message.role !== 'assistant') return [{ messages: [message] }];
     const answers = restoreAnswers(blocksOf(message), withheld, forms);
@@ -55,10 +63,10 @@ export function restoreMessages(
     }));
   };
   const addResults = (turn: readonly JsonObject[], owed: readonly WithheldCall[]): JsonObject[] => {
-    const [user = {}, ...rest] = turn[0]?.role === 'user' ? turn : [{ role: 'user' }, ...turn];
-    return [{ ...user, content: withResults(blocksOf(user), owed, forms.isResult) }, ...rest];
+    const [first = {}, ...rest] = turn[0]?.role === resultRole ? turn : [{ role: resultRole }, ...turn];
+    return [{ ...first, content: withResults(blocksOf(first), owed, forms.isResult) }, ...rest];
   };
-  restoreTurns(request, 'messages', (turn) => turn.flatMap(restore), addResults);
+  restoreTurns(request, field, (turn) => turn.flatMap(restore), addResults);
 }
 
 /** Adds an answer and its results. Models generate blank text blocks, but the APIs reject them as input. */
@@ -66,10 +74,11 @@ export function addExchange(
   request: RequestDocument,
   blocks: readonly JsonObject[],
   results: readonly JsonObject[],
+  { field, resultRole }: MessageLayout = USUAL_LAYOUT,
 ): void {
   const content = blocks.filter(({ text }) => typeof text !== 'string' || text.trim() !== '');
-  const messages = listOf(request.get('messages'));
-  request.set('messages', [...messages, { role: 'assistant', content }, { role: 'user', content: results }]);
+  const messages = listOf(request.get(field));
+  request.set(field, [...messages, { role: 'assistant', content }, { role: resultRole, content: results }]);
 }
 
 /**

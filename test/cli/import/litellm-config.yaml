@@ -27,7 +27,7 @@ model_list:
 router_settings:
   provider_budget_config:
     vertex_ai: {budget_limit: 100, time_period: 10d}
-    cohere: {budget_limit: 5, time_period: 1d}
+    replicate: {budget_limit: 5, time_period: 1d}
 litellm_settings:
   timezone: Europe/Paris
   max_budget: 1000

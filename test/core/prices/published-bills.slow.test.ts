@@ -4,6 +4,7 @@ import { calcPrice, type Provider } from '@pydantic/genai-prices';
 import { expect, test } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros } from '../../../core/prices/bill.ts';
+import { CATALOG_PRICES } from '../../../core/prices/list/catalog-data.ts';
 import { changesOf } from '../../../core/prices/list/listed-price.ts';
 import { BUILT_IN } from '../../../core/prices/list/price-list.ts';
 import {
@@ -30,6 +31,7 @@ const CORRECTIONS: readonly (readonly [bills: RegExp, why: string])[] = [
     /^mistral (?:mistral-large|mistral-medium|magistral-(?:medium|small))(?:-latest)? /,
     'these aliases have moved on: mistral/*-latest',
   ],
+  [/^perplexity \S+ .* fast search$/, 'the list has no search fee by tier, and the reported cost is charged'],
 ];
 
 const SELLERS: Readonly<Record<string, string>> = { google: 'gemini', 'x-ai': 'xai' };
@@ -122,7 +124,7 @@ function compare(provider: PublishedProvider, model: PublishedModel): readonly C
     const options = { provider: provider as unknown as Provider, timestamp: new Date(wallMs), priceContext };
     const [tier] = Object.values(priceContext).filter((each) => each !== 'default');
     const published = calcPrice({}, name, options)?.model_price ?? {};
-    // One model of OpenRouter has a fee for each request. Flyball charges what OpenRouter reports.
+    // Models of OpenRouter and Perplexity have a fee for each request. Flyball charges what these two report.
     if (published.requests_kcount !== undefined) return [];
     return [...KINDS, ...stepsOf(model)]
       .filter(([kind, key]) => published[key] !== undefined || (isFree && kind === 'plain'))
@@ -139,7 +141,13 @@ function compare(provider: PublishedProvider, model: PublishedModel): readonly C
 }
 
 const PROVIDERS = BUILT_IN.ids.flatMap((id) => BUILT_IN.provider(id) ?? []);
-const BILLS = PROVIDERS.flatMap((provider) => provider.models.flatMap((model) => compare(provider, model)));
+const OF_CATALOG = Object.entries(CATALOG_PRICES).flatMap(([id, prices]) => {
+  const { published } = prices as { published?: PublishedModel[] };
+  return published === undefined ? [] : { id, fallback_model_providers: [], models: published };
+});
+const BILLS = [...PROVIDERS, ...OF_CATALOG].flatMap((provider) =>
+  provider.models.flatMap((model) => compare(provider, model)),
+);
 const DIFFERENT = BILLS.filter(({ ours = -9, theirs }) => !(Math.abs(ours - theirs) <= 0.005 * theirs + 1));
 
 test('every bill is that of genai-prices within 0.5 %, but for the corrections', () => {

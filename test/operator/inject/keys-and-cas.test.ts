@@ -158,7 +158,7 @@ describe('a key of a provider', () => {
     ['openai=sk-proj-PASTED', 'must name one Secret for each provider'],
     ['sk-PASTED', 'must name one Secret for each provider'],
     ['openai=llm/../PASTED', 'must name one Secret for each provider'],
-    ['sk-PASTED=llm', 'names an unknown provider; write one of openai, anthropic, gemini'],
+    ['sk-PASTED=llm', 'names an unknown provider; write openai, anthropic or another name'],
   ])('%s is denied without being quoted', (value, problem) => {
     const { injection } = decide(keys(value), [{}]);
     expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SDK_ROUTES } from '../../../scripts/sdk-routes.ts';
-import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { BUILT_IN_PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { routeOf } from '../../../sidecar/protocol/route.ts';
 import { UNMETERED_ROUTES } from '../../../sidecar/protocol/unmetered-routes.ts';
 import { expectGolden } from '../../golden-file.ts';
@@ -24,7 +24,7 @@ const LEAST_ROUTES: Readonly<Record<string, number>> = {
   ollama: 14,
 };
 
-const kinds = PROVIDERS.map((provider) => ({
+const kinds = BUILT_IN_PROVIDERS.map((provider) => ({
   name: provider.name,
   routes: [...new Set(SDK_ROUTES[provider.name]?.routes())].map((route) => {
     const [method = '', path = ''] = route.split(' ');

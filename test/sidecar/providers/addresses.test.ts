@@ -178,8 +178,10 @@ it('the key of Azure goes to the sidecar alone, for the address of the container
   expect(sidecar.FLYBALL_PROVIDER_KEYS).toMatch(/^azure\.1=.*llm\/AZURE_OPENAI_API_KEY$/);
 });
 
-it('an unknown API is rejected with the known ones', () => {
-  expect(() => inPod({}, 'fast=vlm+http://gpu')).toThrow(/unknown API .*vlm.*write one of openai, .*vllm/);
+it('an unknown API is rejected with the nearest known one', () => {
+  expect(() => inPod({}, 'fast=vlm+http://gpu')).toThrow(
+    /unknown API .*vlm.*did you mean .*vllm.*providers\.md/,
+  );
 });
 
 it.each([

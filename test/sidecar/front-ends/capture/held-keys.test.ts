@@ -12,11 +12,10 @@ it.each([
 ])('a captured call gets the key that is held for %s only at %s', (address, meant) => {
   const settings = { ...defaultSettings(), providerKeys: new Map([[address, '/keys/openai']]) };
   const ofContainers = new Map([['openai.1', new URL('https://gateway.test/v1')]]);
-  const hosts = new CapturedHosts(openUpstreams(settings, PROVIDERS, ofContainers, SILENT));
-  const keyed = ['api.openai.com', 'eu.api.openai.com', 'gateway.test'].filter(
-    (name) =>
-      hosts.find('https', name)?.find('POST', '/v1/chat/completions')?.upstream.dispatcher instanceof
-      KeyedDispatcher,
-  );
+  const hosts = new CapturedHosts(openUpstreams(settings, PROVIDERS, ofContainers, SILENT), {});
+  const keyed = ['api.openai.com', 'eu.api.openai.com', 'gateway.test'].filter((name) => {
+    const place = hosts.find('https', name)?.find('POST', '/v1/chat/completions');
+    return typeof place === 'object' && place.upstream.dispatcher instanceof KeyedDispatcher;
+  });
   expect(keyed).toEqual([meant]);
 });

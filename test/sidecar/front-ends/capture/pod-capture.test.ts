@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
@@ -85,6 +86,32 @@ it('a sidecar that knows more hosts keeps the CA, and names those that wait for 
   });
   expect(second).toEqual({ ...first, port: second.port });
   expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.*crm\.test/)]);
+});
+
+it('a pod with certificates of format 1 keeps its CA, and does not open the hosts that they lack', async () => {
+  const { start, saved, warnings } = createPod({ mode: 'all' });
+  const names = ['api.openai.com', '*.openai.azure.com'];
+  const { ca, key, servers } = createCertificates(names, Date.now());
+  const stored = JSON.stringify({ format: 1, names, ca, cert: servers[0]?.cert, key });
+  writeFileSync(saved, stored);
+  const told = await start({ proxy: 'http://127.0.0.1:1' });
+  expect(told).toMatchObject({ ca, names });
+  expect(await isTrusted(told.port, ca)).toBe(true);
+  expect(readFileSync(saved, 'utf8')).toBe(stored);
+  expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.* and \d+ more/)]);
+  // The tunnel goes to the pod's proxy, which is down, instead of ending at a certificate for other names.
+  const tunnel = createConnection(told.port, '127.0.0.1');
+  tunnel.write('CONNECT api.deepseek.com:443 HTTP/1.1\r\nhost: api.deepseek.com:443\r\n\r\n');
+  expect(String(await once(tunnel, 'data'))).toMatch(/^HTTP\/1.1 502/);
+  tunnel.destroy();
+});
+
+it('no certificate needs more comparisons with the constraints of its CA than Go and rustls make', async () => {
+  const { start, saved } = createPod();
+  const { names } = await start();
+  const { servers } = JSON.parse(readFileSync(saved, 'utf8'));
+  expect(names.length ** 2).toBeGreaterThan(250_000);
+  for (const server of servers) expect(server.names.length * names.length).toBeLessThan(250_000);
 });
 
 it.each([

@@ -35,6 +35,7 @@ export type ApiRow = {
   /** The content type of a stream, if it is not one of server-sent events. */
   readonly streamType?: string;
   pathOf(style: Style): string;
+  headersOf?(style: Style): Readonly<Record<string, string>>;
 
   // The provider.
   write(answer: GivenAnswer, style: Style): Buffer;

@@ -37,8 +37,9 @@ import {
   takeNotices,
   textIn,
 } from './rules.ts';
+import { vercel } from './vercel.ts';
 
-const ROWS = [chat, openRouter, mistral, responses, anthropic, gemini, converse, ollama];
+const ROWS = [chat, openRouter, mistral, responses, anthropic, gemini, converse, ollama, vercel];
 
 /** Half as many as other properties, because a conversation is several requests. */
 const RUNS = Math.ceil((fc.readConfigureGlobal().numRuns ?? 0) / 2);
@@ -89,6 +90,7 @@ beforeAll(async () => {
     at('vertex'),
     at('bedrock'),
     at('ollama'),
+    at('vercel'),
   ]);
   showing = await startGoverned({ policies: noDeletes([], BY_ARGUMENTS), settings: { upstreams } });
   hiding = await startGoverned({ policies: noDeletes([], BY_ARGUMENTS + HIDING), settings: { upstreams } });
@@ -126,7 +128,11 @@ class Dialogue {
     script.answers = bodies.map((body) => toPieces(body, conversation));
     script.requests = [];
     const url = (conversation.hides ? hiding : showing).url + row.pathOf(conversation);
-    const response = await fetch(url, { method: 'POST', headers: HEADERS, body: sent });
+    const response = await fetch(url, {
+      method: 'POST',
+      headers: { ...HEADERS, ...row.headersOf?.(conversation) },
+      body: sent,
+    });
     const bytes = Buffer.from(await response.arrayBuffer());
     expect(response.status, String(bytes)).toBe(200);
     if (!this.#hasDenied && !conversation.hides)

@@ -1,0 +1,104 @@
+// Parses the body of POST /vN/ai/language-model, which holds the call options of the AI SDK.
+
+import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
+import { readObjectInSteps } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { toModelCall } from '../../model-call.ts';
+import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { modelPath } from '../../read-request/other-models.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
+import { readId, readText } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+
+const FIELDS = new JsonKeyTable(['prompt', 'maxOutputTokens', 'tools', 'responseFormat', 'providerOptions']);
+type Field = (typeof FIELDS.names)[number];
+
+const GATEWAY = new JsonKeyTable(['gateway']);
+const GATEWAY_FIELDS = new JsonKeyTable(['user', 'serviceTier']);
+const FALLBACKS = modelPath(['gateway', 'anthropic'], ['models', 'fallbacks']);
+
+/** How deep in `prompt` a file has its `data`: in a message's content, and in the content of a tool result. */
+const FILE_DEPTHS = [4, 7];
+
+/** The headers have the model, and say whether the response is streamed. */
+export function parseRequest(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new LanguageModelRequest(scan, model, stream));
+}
+
+class LanguageModelRequest implements RequestReader<Field> {
+  readonly #scan: JsonScan;
+  readonly #model: string;
+  readonly #stream: boolean;
+  readonly #input: InputMeter;
+  readonly #cap: OutputFields;
+  #hasProviderTools = false;
+  #user: string | undefined;
+  #tier: string | undefined;
+
+  constructor(scan: JsonScan, model: string, stream: boolean) {
+    this.#scan = scan;
+    this.#model = model;
+    this.#stream = stream;
+    this.#input = new InputMeter(scan, FILE_DEPTHS);
+    this.#cap = new OutputFields(scan);
+    this.#cap.name = 'maxOutputTokens';
+  }
+
+  read(field: Field): Steps<unknown> | undefined {
+    if (field === 'prompt') return this.#input.readMessages();
+    if (field === 'tools') return this.#readTools();
+    if (field === 'providerOptions') return this.#readOptions();
+    if (field === 'maxOutputTokens') this.#cap.read();
+    else this.#input.readCode();
+    return undefined;
+  }
+
+  facts(closingBrace: number): RequestFacts {
+    this.#cap.closingBrace = closingBrace;
+    const call = toModelCall({
+      model: this.#model,
+      otherModels: this.#input.otherModels.models,
+      maxOutputTokens: this.#cap.tokens,
+      isUnbounded: this.#hasProviderTools,
+      tier: this.#tier,
+      user: this.#user,
+      session: undefined,
+      features: this.#input.features(),
+    });
+    return {
+      calls: [call],
+      stream: this.#stream,
+      background: false,
+      body: this.#scan.bytes,
+      itemBounds: this.#input.itemBounds,
+      output: this.#cap,
+      // The sidecar does not rewrite headers.
+      isTiedToModel: true,
+    };
+  }
+
+  /** The type of a provider-defined tool does not say who runs it, so each may add to the cost. */
+  *#readTools(): Steps {
+    const scan = this.#scan;
+    const start = scan.pos;
+    this.#hasProviderTools = (yield* this.#input.readTools((type) => type === 'function')) > 0;
+    if (this.#hasProviderTools && scan.bytes.subarray(start, scan.pos).includes('"anthropic.advisor_'))
+      this.#input.otherModels.add(UNREADABLE_MODEL, 'unreported-helper');
+  }
+
+  *#readOptions(): Steps {
+    const start = this.#scan.pos;
+    yield* this.#input.otherModels.readPath(this.#scan, FALLBACKS, 'fallback');
+    const scan = this.#scan.again(start, this.#scan.pos);
+    yield* readObjectInSteps(scan, GATEWAY, () =>
+      readObjectInSteps(scan, GATEWAY_FIELDS, (field) => {
+        if (field === 'user') this.#user = readId(scan);
+        else this.#tier = readText(scan);
+      }),
+    );
+    if (scan.problem !== undefined) this.#scan.fail(scan.problem);
+  }
+}

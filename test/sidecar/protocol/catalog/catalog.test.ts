@@ -1,0 +1,117 @@
+// The catalog's providers at a sidecar: their routes, their prices, and the names that users have taken.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { describePlainUpstreams } from '../../../../cli/serve/environment.ts';
+import { CapturedHosts } from '../../../../sidecar/front-ends/capture/captured-hosts.ts';
+import { catalogProtocol } from '../../../../sidecar/protocol/catalog/protocol.ts';
+import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { startInternet } from '../../../cli/capture/internet.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { defaultSettings } from '../../defaults.ts';
+import { policyOf, startGoverned } from '../../governed.ts';
+
+const named = (name: string, url: string, api?: string) =>
+  new Map([[name, Object.assign(new URL(url), api && { api })]]);
+
+function open(upstreams = new Map()) {
+  const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, new Map(), SILENT);
+  onTestFinished(table.close);
+  const hosts = new CapturedHosts(table, {});
+  const captured = (url: string) => {
+    const { host, pathname } = new URL(url);
+    const place = hosts.find('https', host)?.find('POST', pathname);
+    return typeof place === 'object' ? place.upstream : undefined;
+  };
+  return { ...table, captured };
+}
+
+it.each([
+  ['/api/paas/v4/chat/completions', 'metered'],
+  ['/beta/completions', 'metered'],
+  ['/anthropic/v1/messages', 'metered'],
+  ['/inference/google/v1beta/models/gemini-2.5-flash:streamGenerateContent', 'metered'],
+  ['/v1/images/generations', 'late'],
+  ['/anthropic/v1/messages/count_tokens', 'free'],
+  ['/v1/threads/t1/messages', undefined],
+  ['/v1/async-jobs/files', undefined],
+  ['/v1/messages/batches', undefined],
+])('recognizes POST %s as %s', (path, kind) => {
+  expect(catalogProtocol.route('POST', path)?.kind).toBe(kind);
+});
+
+it('opens a default upstream on demand, but none for a host that serves unrelated APIs', () => {
+  const { upstreams, catalog } = open();
+  expect(upstreams.has('together')).toBe(false);
+  expect(catalog.get('together')).toMatchObject({
+    origin: 'https://api.together.xyz',
+    seller: { name: 'together' },
+  });
+  expect(
+    ['cloudflare', 'databricks', 'elevenlabs', 'constructor'].flatMap((name) => catalog.get(name) ?? []),
+  ).toEqual([]);
+});
+
+it('tells the providers at one host apart by their paths', () => {
+  const { captured } = open();
+  const paths = [
+    '/api/paas/v4/chat/completions',
+    '/api/coding/paas/v4/chat/completions',
+    '/api/anthropic/v1/messages',
+  ];
+  expect(paths.map((path) => captured(`https://api.z.ai${path}`)?.name)).toEqual([
+    'zai',
+    'zai-coding-plan',
+    'zai',
+  ]);
+});
+
+it("keeps the meaning of a user's upstream that has the name of a provider, and still governs the provider", () => {
+  const own = named('echo', 'https://tools.test/echo');
+  const { upstreams, catalog, captured } = open(own);
+  expect([upstreams.get('echo')?.service, catalog.get('echo')]).toEqual([OTHER_SERVICE, undefined]);
+  expect(captured('https://echo.tracerml.ai/v1/chat/completions')?.name).toBe('echo.tracerml.ai');
+  expect(describePlainUpstreams(own)).toBe('');
+});
+
+it.each([
+  ['deepseek', undefined],
+  ['deepseek', 'openai'],
+  ['cheap', 'openai'],
+])("keeps the name and the API of the upstream %s=%s at a provider's host", (name, api) => {
+  const { upstreams, captured } = open(named(name, 'https://api.deepseek.com/v1', api));
+  const upstream = captured('https://api.deepseek.com/v1/chat/completions');
+  expect([upstream?.name, upstream?.service]).toEqual([name, upstreams.get(name)?.service]);
+  expect(upstream?.service).toBe(PROVIDERS.find((each) => each.name === api) ?? OTHER_SERVICE);
+});
+
+it("applies a provider's prices when OpenAI's base URL points at it", () => {
+  const { upstreams } = open(named('openai', 'https://api.together.xyz/v1'));
+  expect(upstreams.get('openai')?.seller).toEqual({ name: 'together', billing: 'list' });
+});
+
+it('forwards $FLYBALL_URL/NAME to the host of that provider, and says how to price an unknown model', async () => {
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const before = process.env.HTTPS_PROXY;
+  process.env.HTTPS_PROXY = internet.proxyUrl;
+  const governed = await startGoverned({
+    policies: policyOf(['{name: usd, unit: USD, budget: {limit: "1.00", period: Total}}']),
+    settings: { upstreamCa: internet.caFile, unpricedModels: 'deny' },
+  }).finally(() => {
+    if (before === undefined) delete process.env.HTTPS_PROXY;
+    else process.env.HTTPS_PROXY = before;
+  });
+  onTestFinished(governed.close);
+  const ask = (model: string) =>
+    fetch(`${governed.url}/alibaba-cn/compatible-mode/v1/chat/completions`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', authorization: 'Bearer key' },
+      body: JSON.stringify({ model, max_tokens: 5, messages: [{ role: 'user', content: 'hi' }] }),
+    });
+  expect((await ask('qwen-plus')).status).toBe(200);
+  expect(internet.seen).toContain('POST dashscope.aliyuncs.com/compatible-mode/v1/chat/completions');
+  expect(await (await ask('no-such-model')).text()).toMatch(
+    /MODEL_WITHOUT_PRICE.*--prices|--prices.*MODEL_WITHOUT_PRICE/,
+  );
+});
