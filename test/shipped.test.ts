@@ -51,7 +51,10 @@ describe('the libraries in the bundles', () => {
 it.each([
   ['genai-prices', 'Pydantic Services Inc.'],
   ['litellm', 'Berri AI'],
-])('the prices from %s come with their copyright and licence', (name, holder) => {
+  ['opencode-ai', 'opencode'],
+  ['openclaw', 'OpenClaw Foundation'],
+  ['hermes-agent', 'Nous Research'],
+])('the data from %s comes with its copyright and licence', (name, holder) => {
   const notices = read('dist/bundle/licenses.txt').split(/^## /m);
   const notice = notices.find((each) => each.startsWith(`${name} `));
   expect(notice).toMatch(new RegExp(`^Copyright .*${holder}`, 'm'));

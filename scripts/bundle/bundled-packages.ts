@@ -6,7 +6,7 @@ import type { RolldownOutput } from 'rolldown';
 
 export type BundledPackage = {
   /** The type of its package URL. */
-  readonly registry: 'npm' | 'pypi' | 'golang';
+  readonly registry: 'npm' | 'pypi' | 'golang' | 'generic';
   readonly name: string;
   readonly version: string;
   /** An SPDX expression, if its manifest has one. */

@@ -1,4 +1,4 @@
-// The data files of the built-in price list: how they are bundled, and the projects that they come from.
+// The data files of the price list and the provider table: how they are bundled, and the projects that they come from.
 
 import { readFileSync } from 'node:fs';
 import type { Plugin } from 'rolldown';
@@ -24,13 +24,17 @@ export const LAZY_PRICES: Plugin = {
   },
 };
 
-/** Names and versions are those that `make prices` recorded. The notices are those of the manual. */
-export function findPriceSources(): BundledPackage[] {
+/** Names and versions are those that `make prices` and `make providers` recorded. The notices are those of the manual. */
+export function findDataSources(): BundledPackage[] {
   const terms = findInLicenses(/^## The MIT licence\n\n([^#]+)/m);
-  const { versions } = JSON.parse(read('core/prices/data/sources.json'));
-  return Object.entries<string>(versions).map(([name, version]) => {
+  const [ofPrices = {}, ofProviders = {}] = ['prices', 'providers'].map(
+    (folder): Record<string, string> => JSON.parse(read(`core/${folder}/data/sources.json`)).versions,
+  );
+  return Object.entries({ ...ofProviders, ...ofPrices }).map(([name, version]) => {
     const copyright = findInLicenses(new RegExp(`^\\| \\[${name}\\]\\S+ \\| (Copyright .+?) \\|`, 'm'));
-    return { registry: 'pypi', name, version, license: 'MIT', notices: [`${copyright}\n\n${terms}`] };
+    // Under its package URL, a scanner would report the vulnerabilities of an agent whose code is not here.
+    const registry = name in ofPrices ? 'pypi' : 'generic';
+    return { registry, name, version, license: 'MIT', notices: [`${copyright}\n\n${terms}`] };
   });
 }
 

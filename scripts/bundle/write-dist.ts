@@ -8,7 +8,7 @@ import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
 import { findBundledPackages, toLicenseText } from './bundled-packages.ts';
 import { compileBundle } from './compile-bundle.ts';
 import { pageBundle } from './page-bundle.ts';
-import { findPriceSources } from './price-data.ts';
+import { findDataSources } from './price-data.ts';
 import { launcherBundles, MAIN, programBundle } from './program-bundle.ts';
 import { type Component, NODE_COMPONENT, SBOM_FILE, toComponent, toSbomText } from './sbom.ts';
 
@@ -39,7 +39,7 @@ export async function writeDist(
   });
   const page = await build(pageBundle(root));
 
-  const packages = [...findBundledPackages([program, ...launchers, page, ...bundles]), ...findPriceSources()];
+  const packages = [...findBundledPackages([program, ...launchers, page, ...bundles]), ...findDataSources()];
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const all = [...packages.map(toComponent), NODE_COMPONENT, ...components];
   writeFileSync(join(unfinished, 'licenses.txt'), toLicenseText(packages));
