@@ -31,8 +31,8 @@ export const AWS_PARTITIONS = data.awsPartitions;
 
 /** Splits one of a provider's `urls`. */
 export function splitUrl(url: string): { readonly host: string; readonly path: string } {
-  const slash = `${url}/`.indexOf('/');
-  return { host: url.slice(0, slash), path: url.slice(slash) };
+  const slash = url.indexOf('/');
+  return slash < 0 ? { host: url, path: '' } : { host: url.slice(0, slash), path: url.slice(slash) };
 }
 
 /** The origin that `$FLYBALL_URL/NAME` stands for, or undefined if the provider has no host that serves only models. */

@@ -2,6 +2,7 @@
 
 import { type BuiltInSite, builtInSites } from './built-in.ts';
 import { CATALOG, type CatalogProvider, splitUrl } from './catalog.ts';
+import { GOVERNED_CATALOG } from './names.ts';
 
 /** A base URL of a catalog provider, at a host that is known from the context. */
 export type CatalogApi = { readonly provider: CatalogProvider; readonly path: string };
@@ -13,26 +14,43 @@ export type ModelHost =
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-/** The hosts whose calls Flyball can read. A key may begin with `*.`, which stands for one label. */
-export function governedHosts(env: Variables): ReadonlyMap<string, ModelHost> {
-  const hosts = new Map<string, ModelHost>();
-  for (const provider of CATALOG) {
-    if (provider.protocol === 'other') continue;
-    for (const { host: template, path } of provider.urls.map(splitUrl)) {
-      const host = provider.hostVariables === undefined ? template : expandHost(template, provider, env);
-      if (host === undefined) continue;
-      const known = hosts.get(host);
-      hosts.set(host, {
-        kind: 'catalog',
-        apis: [...(known?.kind === 'catalog' ? known.apis : []), { provider, path }],
-      });
-    }
+/**
+ * The hosts whose calls Flyball can read. Only the names are kept, because a run calls few of the hundreds, and a
+ * sidecar at rest has little memory to spare.
+ */
+export class GovernedHosts {
+  /** A name may begin with `*.`, which stands for one label. Some occur twice. */
+  readonly names: readonly string[];
+  readonly #env: Variables;
+
+  /** `env` names the hosts that belong to the user's own account, such as a Databricks workspace. */
+  constructor(env: Variables) {
+    this.#env = env;
+    this.names = [
+      ...builtInSites().map(({ hosts }) => hosts),
+      ...GOVERNED_CATALOG.map((provider) => provider.urls.map((url) => this.#hostOf(provider, url))),
+    ]
+      .flat()
+      .filter((host) => host !== undefined);
   }
-  for (const site of builtInSites()) {
-    const entry = { kind: 'built-in', site } as const;
-    for (const host of site.hosts) hosts.set(host, entry);
+
+  /** What a host in lower case serves, or undefined if it is none of these. */
+  find(host: string): ModelHost | undefined {
+    const wildcard = wildcardOf(host);
+    const site = builtInSites().find(({ hosts }) => hosts.includes(host) || hosts.includes(wildcard));
+    if (site !== undefined) return { kind: 'built-in', site };
+    const apis = GOVERNED_CATALOG.flatMap((provider) =>
+      provider.urls
+        .filter((url) => this.#hostOf(provider, url) === host)
+        .map((url) => ({ provider, path: splitUrl(url).path })),
+    );
+    return apis.length === 0 ? undefined : { kind: 'catalog', apis };
   }
-  return hosts;
+
+  #hostOf(provider: CatalogProvider, url: string): string | undefined {
+    const { host } = splitUrl(url);
+    return provider.hostVariables === undefined ? host : expandHost(host, provider, this.#env);
+  }
 }
 
 /** The host that the environment names, or undefined if it names none that a certificate can have. */
@@ -72,13 +90,15 @@ export function closestApi<Api extends CatalogApi>(apis: readonly Api[], path: s
 
 /** The catalog's APIs at a fixed host name, including those that Flyball cannot read. */
 export function catalogApisAt(host: string): readonly CatalogApi[] {
-  const names = [host, wildcardOf(host)];
-  return CATALOG.flatMap((provider) =>
-    provider.urls
-      .filter((url) => names.some((name) => url.startsWith(name)))
-      .map(splitUrl)
-      .flatMap(({ host: own, path }) => (names.includes(own) ? { provider, path } : [])),
+  const wildcard = wildcardOf(host);
+  const isHere = (url: string): boolean => hasHost(url, host) || hasHost(url, wildcard);
+  return CATALOG.filter(({ urls }) => urls.some(isHere)).flatMap((provider) =>
+    provider.urls.filter(isHere).map((url) => ({ provider, path: splitUrl(url).path })),
   );
+}
+
+function hasHost(url: string, host: string): boolean {
+  return url.startsWith(host) && (url.length === host.length || url[host.length] === '/');
 }
 
 export type ProviderAtHost = {

@@ -32,7 +32,7 @@ export type ProviderAddress = {
   /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
   readonly looseUrls?: LooseUrls;
   /** The variable that SDKs read the key from. Absent if it takes only short-lived tokens. */
-  readonly keyVariable?: string;
+  readonly keyVariable?: string | undefined;
   /** Matches the image of its server, whose container is left alone. */
   readonly serverImage?: RegExp;
   /** The prefix of its paths, such as `/v1`. */
@@ -98,9 +98,13 @@ export function providersBeside<Provider extends ProviderAddress>(
   providers: readonly Provider[],
   named: NamedUpstreams = new Map(),
 ): Provider[] {
-  const isTaken = (provider: Provider): boolean =>
-    [...named].some(([name, { api }]) => providerOf([provider], name) !== undefined && api !== provider.name);
-  return providers.filter((provider) => provider.usedIfSet === undefined || !isTaken(provider));
+  const taken = new Set(
+    [...named].flatMap(([name, { api }]) => {
+      const provider = providerOf(providers, name);
+      return provider?.usedIfSet === undefined || api === provider.name ? [] : provider;
+    }),
+  );
+  return providers.filter((provider) => !taken.has(provider));
 }
 
 /** Where the SDKs of a provider go if no base URL is set; undefined if that is unknown. */
@@ -127,6 +131,7 @@ export function agentUrl(origin: string, agent: string, run?: string): string {
 
 /** Whether these variables show that an agent uses an optional provider. */
 export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: Variables): boolean {
+  if (baseUrlVariables.length === 0 && usedIfSet.length === 0) return false;
   return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
 }
 

@@ -54,21 +54,20 @@ export const FIXED_ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
 export type HeaderRoles = (name: string) => Role | undefined;
 
 /** The fixed roles, plus those of the headers that clients of these services send. */
-export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
+export function createHeaderRoles(services: readonly Service[]): HeaderRoles {
   const roles = new Map(FIXED_ROLES);
-  for (const service of services) {
-    const {
-      sessionNames,
-      keyHeaders,
-      timeoutHeaders,
-      retryCountHeader,
-      tierHeaders = [],
-      modelHeaders = [],
-    } = service;
-    for (const name of [...sessionNames, ...keyHeaders]) if (name !== IN_BODY) roles.set(name, 'identity');
-    for (const name of [...timeoutHeaders, retryCountHeader, ...tierHeaders, ...modelHeaders])
-      roles.set(name, 'reading');
-  }
+  // Hundreds of providers share a few lists.
+  const namesIn = (listOf: (service: Service) => readonly string[] | string | undefined): string[] =>
+    [...new Set(services.map(listOf))].flatMap((list) => list ?? []);
+  const identifying = [...namesIn((each) => each.sessionNames), ...namesIn((each) => each.keyHeaders)];
+  const read = [
+    ...namesIn((each) => each.timeoutHeaders),
+    ...namesIn((each) => each.retryCountHeader),
+    ...namesIn((each) => each.tierHeaders),
+    ...namesIn((each) => each.modelHeaders),
+  ];
+  for (const name of identifying) if (name !== IN_BODY) roles.set(name, 'identity');
+  for (const name of read) roles.set(name, 'reading');
   // V8 interns the key of each lookup in a Map, which costs more than comparing the few names of one length.
   const byLength: [string, Role][][] = [];
   for (const each of roles) byLength[each[0].length] = [...(byLength[each[0].length] ?? []), each];

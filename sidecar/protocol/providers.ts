@@ -394,21 +394,24 @@ const FROM_CATALOG = {
   usedIfSet: [],
   version: '',
   freePosts: [],
+  protocol: catalogProtocol,
 } as const;
 
-const VERCEL = { protocol: vercel, modelHeaders: [LANGUAGE_MODEL_HEADER, MODEL_HEADER, STREAM_HEADER] };
+const VERCEL = {
+  ...FROM_CATALOG,
+  protocol: vercel,
+  modelHeaders: [LANGUAGE_MODEL_HEADER, MODEL_HEADER, STREAM_HEADER],
+};
 
 function fromCatalog(catalog: CatalogProvider): Provider {
-  const { name, keys = [], protocol, reportsCost, isSubscription = false } = catalog;
+  const { name, keys, protocol, reportsCost, isSubscription = false } = catalog;
   return {
-    ...FROM_CATALOG,
+    ...(protocol === 'vercel' ? VERCEL : FROM_CATALOG),
     name,
     catalog,
     isSubscription,
-    ...(keys[0] && { keyVariable: keys[0] }),
+    keyVariable: keys?.[0],
     sellerAt: () => ({ name, billing: reportsCost ? 'reported' : 'list' }),
-    protocol: catalogProtocol,
-    ...(protocol === 'vercel' && VERCEL),
   };
 }
 

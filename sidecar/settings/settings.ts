@@ -43,11 +43,7 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
   };
 }
 
-// The catalog's other providers have the headers of the built-in ones.
-const knownRoleOf = createHeaderRoles([
-  ...PROVIDERS.filter(({ catalog }) => catalog === undefined || catalog.protocol !== undefined),
-  OTHER_SERVICE,
-]);
+const knownRoleOf = createHeaderRoles([...PROVIDERS, OTHER_SERVICE]);
 
 /** Parses a header name into lower case. Headers that already have a meaning are rejected. */
 function headerName(): SettingParser<string> {

@@ -8,7 +8,7 @@ import { OLLAMA_APIS } from '../../../core/providers/built-in.ts';
 import {
   type CatalogApi,
   closestApi,
-  governedHosts,
+  GovernedHosts,
   type ModelHost,
   wildcardOf,
 } from '../../../core/providers/hosts.ts';
@@ -140,17 +140,20 @@ export class CapturedHosts {
   /** Whether a host on plain HTTP is captured that clients may call through a proxy. */
   readonly hasPlainRemote: boolean;
   readonly #sources: HostSources;
-  /** By `SCHEME//HOST:PORT`. A host that only the user has named has no row. */
-  readonly #rows = new Map<string, ModelHost | undefined>();
+  readonly #providers: GovernedHosts;
+  /** The DNS names that are captured at port 443. */
+  #atUsualPort: readonly string[];
+  /** Each `SCHEME//HOST:PORT` of an upstream or of the local Ollama. */
+  #ownKeys: readonly string[];
   readonly #hosts = new BoundedMap<CapturedHost>(MAX_HOSTS);
 
-  /** `env` names the hosts that belong to the user's own account, such as a Databricks workspace. */
+  /** For `env`, see `GovernedHosts`. */
   constructor(sources: HostSources, env: NodeJS.ProcessEnv) {
     this.#sources = sources;
+    this.#providers = new GovernedHosts(env);
+    this.#atUsualPort = this.#providers.names;
     const origins = [...sources.upstreams.values()].map(({ origin }) => new URL(origin));
-    for (const key of origins.filter(isCapturable).flatMap(keysOf)) this.#rows.set(key, undefined);
-    for (const key of keysOf(USUAL_OLLAMA)) this.#rows.set(key, LOCAL_OLLAMA);
-    for (const [name, served] of governedHosts(env)) this.#rows.set(`https://${name}:443`, served);
+    this.#ownKeys = [...origins.filter(isCapturable), USUAL_OLLAMA].flatMap(keysOf);
     this.hasPlainRemote = origins.some(
       (url) => url.protocol === 'http:' && !OWN_MACHINE.includes(hostOf(url)),
     );
@@ -158,24 +161,19 @@ export class CapturedHosts {
 
   /** The DNS names whose TLS is opened. */
   get names(): readonly string[] {
-    return [...new Set([...this.#rows.keys()].flatMap((key) => secureNameOf(key) ?? []))];
+    return [...new Set(this.#ownKeys.flatMap((key) => secureNameOf(key) ?? []).concat(this.#atUsualPort))];
   }
 
-  /** Stops capturing TLS to the hosts that `certified` lacks, and returns their names. Call it before `find`. */
-  restrictTo(certified: ReadonlySet<string>): readonly string[] {
-    const lacking = new Set<string>();
-    for (const key of this.#rows.keys()) {
-      const name = secureNameOf(key);
-      if (name === undefined || certified.has(name)) continue;
-      lacking.add(name);
-      this.#rows.delete(key);
-    }
-    return [...lacking];
+  /** Stops capturing TLS to the hosts with these `names`. Call it before `find`. */
+  exclude(names: readonly string[]): void {
+    this.#atUsualPort = this.#atUsualPort.filter((name) => !names.includes(name));
+    this.#ownKeys = this.#ownKeys.filter((key) => !names.includes(secureNameOf(key) ?? ''));
   }
 
-  /** Each `HOST:PORT` to which connections are captured. An IPv6 address has no brackets. */
+  /** Each `HOST:PORT` to which connections are captured, some of them twice. An IPv6 address has no brackets. */
   get addresses(): readonly string[] {
-    return [...this.#rows.keys()].map((key) => key.replace(/^\w+:\/\//, ''));
+    const own = this.#ownKeys.map((key) => key.replace(/^\w+:\/\//, ''));
+    return own.concat(this.#atUsualPort.map((name) => `${name}:443`));
   }
 
   /** Undefined unless it is captured. `authority` is the Host header of a request, or the target of a CONNECT. */
@@ -185,10 +183,14 @@ export class CapturedHosts {
     if (known !== undefined) return known;
     const url = /^[\w.:[\]-]+$/.test(authority) ? URL.parse(given) : null;
     if (url === null) return undefined;
-    const keys = [toKey(url, hostOf(url)), toKey(url, wildcardOf(hostOf(url)))];
-    if (!keys.some((key) => this.#rows.has(key))) return undefined;
-    const [row] = keys.flatMap((key) => this.#rows.get(key) ?? []);
-    const host = new CapturedHost(url, row, this.#sources);
+    const name = hostOf(url);
+    const isProvider =
+      scheme === 'https' &&
+      portOf(url) === 443 &&
+      (this.#atUsualPort.includes(name) || this.#atUsualPort.includes(wildcardOf(name)));
+    if (!isProvider && !this.#ownKeys.includes(toKey(url, name))) return undefined;
+    const local = isSameOrigin(USUAL_OLLAMA, url) ? LOCAL_OLLAMA : undefined;
+    const host = new CapturedHost(url, isProvider ? this.#providers.find(name) : local, this.#sources);
     // The connections of an evicted host close when they are idle.
     this.#hosts.set(given, host);
     return host;

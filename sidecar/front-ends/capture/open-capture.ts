@@ -42,11 +42,14 @@ export async function openCapture(
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
   const hosts = new CapturedHosts({ ...table, options }, process.env);
-  const certificates = await certify(hosts.names);
+  const wanted = hosts.names;
+  const certificates = await certify(wanted);
   // A pod keeps its certificates when its sidecar is upgraded: a new CA would fail every captured call of its agents.
-  const lacking = hosts.restrictTo(new Set(certificates.servers.flatMap(({ names }) => names)));
-  if (lacking.length > 0)
+  const lacking = wanted.filter((name) => !certificates.servers.some(({ names }) => names.includes(name)));
+  if (lacking.length > 0) {
+    hosts.exclude(lacking);
     log.warn('these hosts are not captured until the pod is replaced', { address: summarize(lacking) });
+  }
   const onUnknown = warnOncePerHost(log);
   const hop = ownProxy?.url ?? toPlainHop(options.proxy);
   const server = new CapturePort({
@@ -72,7 +75,7 @@ export async function openCapture(
     mode,
     port,
     ca: certificates.ca,
-    names: hosts.names,
+    names: lacking.length > 0 ? hosts.names : wanted,
     addresses: [...hosts.addresses, ...(hop === undefined ? [] : [`${hostOf(hop)}:${portOf(hop)}`])],
     isGeminiUsual:
       table.upstreams.get('gemini')?.origin === providerOf(table.providers, 'gemini')?.url?.origin,

@@ -4,11 +4,12 @@ import { waitForUpdate } from '@pydantic/genai-prices';
 import { expect, it } from 'vitest';
 import { builtInSites } from '../../../core/providers/built-in.ts';
 import { CATALOG, splitUrl } from '../../../core/providers/catalog.ts';
-import { governedHosts, providerAtHost } from '../../../core/providers/hosts.ts';
+import { GovernedHosts, providerAtHost } from '../../../core/providers/hosts.ts';
 import { BUILT_IN_NAMES, GOVERNED_CATALOG, isProviderVariable } from '../../../core/providers/names.ts';
 import { NAME } from '../../../lib/runtime/name-parsers.ts';
 import { BUILT_IN_PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 
+const FIXED = new GovernedHosts({});
 const ACCOUNTS = { DATABRICKS_HOST: 'https://dbc-1.cloud.databricks.com/?o=2' };
 
 it('has a unique name for each provider, which cannot be mistaken for a route of the sidecar', () => {
@@ -20,7 +21,7 @@ it('has a unique name for each provider, which cannot be mistaken for a route of
 it('names exactly the providers that have code, and lists the default host of each', () => {
   expect(BUILT_IN_NAMES.toSorted()).toEqual(BUILT_IN_PROVIDERS.map(({ name }) => name).toSorted());
   const defaults = BUILT_IN_PROVIDERS.flatMap(({ url }) => (url?.protocol === 'https:' ? url.hostname : []));
-  expect(defaults.filter((host) => !governedHosts({}).has(host))).toEqual([]);
+  expect(defaults.filter((host) => !FIXED.names.includes(host))).toEqual([]);
   expect(BUILT_IN_NAMES).toEqual(
     expect.arrayContaining(builtInSites().flatMap(({ apis }) => apis.map(([name]) => name))),
   );
@@ -31,8 +32,7 @@ it('captures single public hosts, never a whole domain or the host of a built-in
     urls.map((url) => splitUrl(url).host),
   );
   expect(hosts.filter((host) => !/^(?:[a-z\d-]+\.)+[a-z]{2,}$/.test(host))).toEqual([]);
-  const governed = governedHosts({});
-  expect(hosts.filter((host) => governed.get(host)?.kind !== 'catalog')).toEqual([]);
+  expect(hosts.filter((host) => FIXED.find(host)?.kind !== 'catalog')).toEqual([]);
 });
 
 it('has a row for every API that genai-prices knows', async () => {
@@ -53,7 +53,7 @@ it('has a row for every API that genai-prices knows', async () => {
 
 it("captures a workspace only if the environment names it, and no other account's", () => {
   const added = (env: Record<string, string>) =>
-    [...governedHosts(env).keys()].filter((host) => !governedHosts({}).has(host));
+    [...new Set(new GovernedHosts(env).names)].filter((host) => !FIXED.names.includes(host));
   expect(added(ACCOUNTS)).toEqual(['dbc-1.cloud.databricks.com']);
   expect(added({ SNOWFLAKE_ACCOUNT: 'Acme-1' })).toEqual([]);
   expect(added({ SNOWFLAKE_ACCOUNT: 'Acme-1', SNOWFLAKE_CORTEX_PAT: 'x' })).toEqual([
