@@ -22,6 +22,7 @@ it('captured calls reach the joined sidecar as those of the agent, and a host th
     ...[`fetch ${CHAT}`, `http2 ${CHAT}`, 'socket wss://api.openai.com/v1/responses', `fetch ${CHAT}`],
     ...['fetch https://api.anthropic.com/v1/messages', 'fetch https://tools.test/crm/search?q=1'],
     ...['get https://tools.test/sign-in', azure, azure],
+    'fetch https://dashscope.aliyuncs.com/compatible-mode/v1/chat/completions',
   ];
   const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
   const { out, err } = await flyball(['run', '--join', serve.url, '--agent', 'claw', '--', ...agent], {
@@ -38,9 +39,16 @@ it('captured calls reach the joined sidecar as those of the agent, and a host th
       /^200 echo \/sign-in/,
       /^200/,
       /^200/,
+      /^200/,
     ].map((pattern) => expect.stringMatching(pattern)),
   );
-  expect(err.match(/(?<=^claw +)\w+/gm)?.toSorted()).toEqual(['anthropic', 'crm', 'openai', 'openai']);
+  expect(err.match(/(?<=^claw +)[\w-]+/gm)?.toSorted()).toEqual([
+    'alibaba-cn',
+    'anthropic',
+    'crm',
+    'openai',
+    'openai',
+  ]);
   expect(
     err.match(/acme\.openai\.azure\.com.*not governed|not governed.*acme\.openai\.azure\.com/g),
   ).toHaveLength(1);

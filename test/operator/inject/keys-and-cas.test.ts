@@ -43,6 +43,27 @@ const fromSecret = (name: string, key: string) => ({
 });
 
 describe('a key of a provider', () => {
+  it.each<[Record<string, string>, number]>([
+    [{}, 1],
+    [{ 'flyball.dev/capture': 'hooks' }, 0],
+    [{ 'flyball.dev/upstreams': 'openai=openai+https://api.deepseek.com/v1' }, 0],
+  ])('of the catalog under the annotations %j gets %i warnings', (annotations, count) => {
+    const { warnings } = inject(annotations, [{ env: [fromSecret('DEEPSEEK_API_KEY', 'token')] }]);
+    expect(warnings).toEqual(
+      Array(count).fill(expect.stringMatching(/direct calls to deepseek are not governed/)),
+    );
+  });
+
+  it('of the catalog is held for the upstream that the pod names', () => {
+    const annotations = {
+      ...keys('deepseek=llm/token'),
+      'flyball.dev/upstreams': 'deepseek=deepseek+https://api.deepseek.com',
+    };
+    const { agents, told, warnings } = inject(annotations, [{}]);
+    expect([agents[0]?.DEEPSEEK_API_KEY, warnings]).toEqual([KEY_PLACEHOLDER, []]);
+    expect(told.FLYBALL_PROVIDER_KEYS).toMatch(/^deepseek=/);
+  });
+
   it.each<[string, Fields, Record<string, string>]>([
     ['openai=llm', {}, { OPENAI_API_KEY: KEY_PLACEHOLDER }],
     ['openai=llm', env({ OPENAI_API_KEY: 'REAL' }), { OPENAI_API_KEY: KEY_PLACEHOLDER }],
