@@ -7,6 +7,7 @@ export const FREE_POSTS = routePatterns(
   '/agents',
   '/agents/ID',
   '/agents/ID/archive',
+  '/compliance/review/cases/ID/respond',
   '/deployments/ID/(?:archive|pause)',
   '/dreams/ID/(?:archive|cancel)',
   '/environments',

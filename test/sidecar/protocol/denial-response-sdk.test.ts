@@ -70,6 +70,8 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     expect(outcome).toBeInstanceOf(errorClass);
     expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
     const { message } = JSON.parse(answer.body).error;
-    expect((outcome as Error).message).toBe(`${answer.status} ${message}`); // an instance of errorClass, see above
+    const shown = (outcome as Error).message; // an instance of errorClass, see above
+    // Anthropic's SDK appends the request's id, path and error type.
+    expect(shown.replace(/ \(request_id: [^()]*\)$/, '')).toBe(`${answer.status} ${message}`);
   });
 });
