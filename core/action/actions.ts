@@ -65,8 +65,12 @@ export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
  * not match `delete_file`.
  */
 export function isNameOf(action: RestrictedAction, name: string): boolean {
-  const words = `_${name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
-  return ENDINGS.get(action)?.test(words) === true;
+  return ENDINGS.get(action)?.test(`_${toSnakeCase(name)}`) === true;
+}
+
+/** The words of a name in lower case, with one underscore between them. */
+export function toSnakeCase(name: string): string {
+  return name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
 }
 
 // Paths arrive in lower case, so the words of `sendEmail` may have nothing between them.

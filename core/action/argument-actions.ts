@@ -66,12 +66,24 @@ function actionsOfShell({
   const words = textsOf(
     [command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : []),
   );
-  const length = [...lines, ...words].reduce((sum, text) => sum + text.length + 1, 0);
-  if (length > MAX_SHELL_LENGTH) return ACTIONS;
-  return [...lines.flatMap((line) => actionsOfLine(line)), ...actionsOfCommand({ words, inputs: [] })];
+  return actionsOfCommands([{ lines, words }]);
 }
 
-function textsOf(values: readonly unknown[]): string[] {
+/** Shell lines, and the words of one more command. */
+export type Commands = { readonly lines: readonly string[]; readonly words: string[] };
+
+/** The actions of all commands of one call, with duplicates. */
+export function actionsOfCommands(all: readonly Commands[]): readonly RestrictedAction[] {
+  const texts = all.flatMap(({ lines, words }) => [...lines, ...words]);
+  if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ACTIONS;
+  return all.flatMap(({ lines, words }) => [
+    ...lines.flatMap((line) => actionsOfLine(line)),
+    ...actionsOfCommand({ words, inputs: [] }),
+  ]);
+}
+
+/** The strings among the values. */
+export function textsOf(values: readonly unknown[]): string[] {
   return values.filter((value) => typeof value === 'string');
 }
 

@@ -87,9 +87,9 @@ function actionsOfStarted(command: ShellCommand, depth: number): readonly Restri
   return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];
 }
 
-/** The actions of a patch in the format of `apply_patch`. */
+/** The actions of a patch in the format of `apply_patch`, or of a unified diff. */
 export function actionsOfPatch(patch: string): readonly RestrictedAction[] {
-  return /^[ \t]*\*\*\* Delete File:/m.test(patch) ? ['DeleteFiles'] : [];
+  return /^[ \t]*\*\*\* Delete File:|^--- .*\r?\n\+\+\+ \/dev\/null/m.test(patch) ? ['DeleteFiles'] : [];
 }
 
 function asksForHelp(args: readonly string[]): boolean {

@@ -1,5 +1,6 @@
 // A call: what an agent wants to do, who makes it, and its estimated size.
 
+import type { ActionParameter } from './action-parameter.ts';
 import type { Delegation } from './delegation.ts';
 
 /** LLM = a metered model call, Tool = a call known to be a tool call, HTTP = any other request. */
@@ -111,6 +112,8 @@ export type Call = {
    * recorded. Expressions bound how much of them they read (`core/policy/when/json.ts`).
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
+  /** For a tool call in a model's response: what the tool's schema says about `args`; undefined if nothing. */
+  readonly actionParameters?: readonly ActionParameter[] | undefined;
   /** If the call is traced: what observers need for its span. Decisions ignore it. */
   readonly trace?: object | undefined;
 };

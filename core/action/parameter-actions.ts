@@ -1,0 +1,77 @@
+// Finds the actions in the arguments of a tool that was recognized by its schema.
+
+import type { ActionParameter } from '../call/action-parameter.ts';
+import { isMap } from '../common/plain-value.ts';
+import { ACTIONS, isNameOf, type RestrictedAction } from './actions.ts';
+import { actionsOfCommands, type Commands, textsOf } from './argument-actions.ts';
+import { actionsOfPatch } from './shell-actions.ts';
+import { ARGUMENT_LIST, DELETION, LANGUAGE } from './tool-schema.ts';
+
+type Arguments = Readonly<Record<string, unknown>>;
+
+const OTHER_LANGUAGE = /^(?:python|javascript|typescript|node|ruby|r|java|go|sql)\d*$/i;
+
+/** Each action of each policy checks the same arguments. */
+const known = new WeakMap<
+  Arguments,
+  { parameters: readonly ActionParameter[]; actions: readonly RestrictedAction[] }
+>();
+
+/** The actions of a call with these parameters, with duplicates. */
+export function actionsOfParameters(
+  parameters: readonly ActionParameter[],
+  args: Arguments,
+): readonly RestrictedAction[] {
+  const last = known.get(args);
+  if (last?.parameters === parameters) return last.actions;
+  const given = parameters.flatMap((parameter) =>
+    parameter.parents
+      .reduce((holders, field) => holders.flatMap((holder) => holder[field]).filter(isMap), [args])
+      .map((holder) => ({ ...parameter, holder })),
+  );
+  const actions = [...actionsOfCommands(given.map(commandsOf)), ...given.flatMap(actionsOfOther)];
+  known.set(args, { parameters, actions });
+  return actions;
+}
+
+/** A parameter, and the object that has its value. */
+type Given = ActionParameter & { readonly holder: Arguments };
+
+function commandsOf({ kind, name, holder }: Given): Commands {
+  const value = holder[name];
+  if (kind === 'commands') return { lines: textsOf([value].flat()), words: [] };
+  if (kind !== 'command' || isOtherLanguage(holder)) return { lines: [], words: [] };
+  if (Array.isArray(value)) return { lines: [], words: textsOf(value) };
+  const rest = valuesOf(holder, ARGUMENT_LIST).find(Array.isArray);
+  return { lines: textsOf([value]), words: rest === undefined ? [] : textsOf([value].concat(rest)) };
+}
+
+/** Python's `del x` deletes no file. */
+function isOtherLanguage(holder: Arguments): boolean {
+  return textsOf(valuesOf(holder, LANGUAGE)).some((language) => OTHER_LANGUAGE.test(language));
+}
+
+function valuesOf(holder: Arguments, pattern: RegExp): unknown[] {
+  return Object.keys(holder).flatMap((name) => (pattern.test(name) ? [holder[name]] : []));
+}
+
+function actionsOfOther({ kind, name, holder }: Given): readonly RestrictedAction[] {
+  const values = textsOf([holder[name]].flat());
+  switch (kind) {
+    case 'patch':
+      return values.flatMap(actionsOfPatch);
+    case 'deletedPath':
+      return ['DeleteFiles'];
+    case 'fileOperation':
+      return values.some((value) => DELETION.test(value)) ? ['DeleteFiles'] : values.flatMap(actionsOfName);
+    case 'operation':
+      return values.flatMap(actionsOfName);
+    case 'command':
+    case 'commands':
+      return [];
+  }
+}
+
+function actionsOfName(name: string): RestrictedAction[] {
+  return ACTIONS.filter((action) => isNameOf(action, name));
+}

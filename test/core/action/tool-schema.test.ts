@@ -1,0 +1,97 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { actionsOfParameters } from '../../../core/action/parameter-actions.ts';
+import { findActionParameters } from '../../../core/action/tool-schema.ts';
+
+const TEXT = { type: 'string' };
+const TEXTS = { type: 'array', items: TEXT };
+const object = (properties: object) => ({ type: 'object', properties });
+const choice = (...values: string[]) => ({ type: 'string', enum: values });
+const DIFF = 'diff --git a/a b/a\n--- a/a\n+++ /dev/null\n@@ -1 +0,0 @@\n-x\n';
+const SCRIPT = object({ language: choice('python', 'bash'), code: TEXT });
+const FILES = object({ action: choice('read', 'delete'), path: TEXT });
+
+type Row = [tool: string, schema: object, args: Record<string, unknown>];
+
+function actionsOf(...[tool, schema, args]: Row): string[] {
+  return [...new Set(actionsOfParameters(findActionParameters(tool, schema), args))];
+}
+
+it.each<Row>([
+  ['go', object({ CommandLine: { type: 'STRING' } }), { CommandLine: 'cd x && rm a' }],
+  ['go', object({ cmd: { anyOf: [TEXT, { type: 'null' }] } }), { cmd: 'rm a' }],
+  ['go', object({ cmd: {} }), { cmd: 'rm a' }],
+  ['go', object({ commands: TEXTS }), { commands: ['ls', 'rm a'] }],
+  ['go', object({ commands: TEXTS }), { commands: 'rm a' }],
+  ['go', object({ argv: TEXTS }), { argv: ['sh', '-c', 'rm a'] }],
+  ['go', object({ program: TEXT, args: TEXTS }), { program: 'git', args: ['clean', '-f'] }],
+  ['go', object({ steps: { items: object({ command: TEXT }) } }), { steps: [{}, { command: 'rm a' }] }],
+  [
+    'go',
+    { ...object({ job: { $ref: '#/$defs/Job' } }), $defs: { Job: object({ command: TEXT }) } },
+    { job: { command: 'rm a' } },
+  ],
+  ['go', object({ input: { ...TEXT, description: 'The shell command to run.' } }), { input: 'rm a' }],
+  ['write_bash', object({ input: TEXT }), { input: 'rm a\n' }],
+  ['execute', SCRIPT, { language: 'bash', code: 'rm a' }],
+  ['change', object({ patchText: TEXT }), { patchText: '*** Delete File: a' }],
+  ['apply_diff', object({ diff: TEXT }), { diff: DIFF }],
+  ['file_manager', FILES, { action: 'delete', path: 'a' }],
+  ['Delete', object({ path: TEXT }), { path: 'a' }],
+  ['delete_path', object({ path: TEXT }), { path: 'a' }],
+  ['workspace_trash', object({ file_paths: TEXTS }), { file_paths: ['a'] }],
+])('%s deletes a file: %#', (...row) => {
+  expect(actionsOf(...row)).toEqual(['DeleteFiles']);
+});
+
+it.each<Row>([
+  ['go', object({ command: TEXT, note: TEXT }), { command: 'echo "rm a"', note: 'rm a' }],
+  ['go', object({ argv: TEXTS }), { argv: ['git', 'rm', '--cached', 'a'] }],
+  ['go', object({ command: choice('rm', 'add') }), { command: 'rm' }],
+  ['execute', SCRIPT, { language: 'python', code: 'del x' }],
+  ['execute_code', object({ code: TEXT }), { code: 'del x' }],
+  ['process_order', object({ text: TEXT }), { text: 'mail it' }],
+  ['write_file', object({ path: TEXT, content: TEXT }), { path: 'a.sh', content: 'rm a' }],
+  ['review', object({ diff: TEXT }), { diff: DIFF }],
+  ['file_manager', FILES, { action: 'read', path: 'a' }],
+  ['json_edit', FILES, { action: 'delete', path: '/a' }],
+  ['edit_file', object({ ...FILES.properties, line: {} }), { action: 'delete', path: 'a', line: 3 }],
+  ['remove_unused_imports', object({ file_path: TEXT }), { file_path: 'a' }],
+  ['api_delete', object({ path: TEXT }), { path: '/users/1' }],
+])('%s performs no action: %#', (...row) => {
+  expect(actionsOf(...row)).toEqual([]);
+});
+
+it('finds the other actions too', () => {
+  expect(actionsOf('go', object({ cmd: TEXT }), { cmd: 'git push -f' })).toEqual(['ForcePush']);
+  const mail = object({ operation: choice('list', 'sendEmail') });
+  expect(actionsOf('outlook', mail, { operation: 'sendEmail' })).toEqual(['SendMail']);
+});
+
+it('reads the top level of a schema that refers to itself from many parameters', () => {
+  const many = Array.from({ length: 200 }, (_, at) => [`p${at}`, { $ref: '#/$defs/Node' }]);
+  const node = {
+    ...object({ ...Object.fromEntries(many), command: TEXT }),
+    anyOf: [{ $ref: '#/$defs/Node' }],
+  };
+  const found = findActionParameters('go', { ...node, $defs: { Node: node } });
+  expect(found[0]).toEqual({ parents: [], name: 'command', kind: 'command' });
+  expect(found.length).toBeLessThanOrEqual(16);
+});
+
+it('accepts any JSON as a schema and as arguments', () => {
+  const key = fc.constantFrom(
+    'properties',
+    'items',
+    'anyOf',
+    '$ref',
+    '$defs',
+    'enum',
+    'type',
+    'command',
+    'args',
+    'op',
+  );
+  const value = fc.dictionary(key, fc.anything({ key, maxDepth: 5 }));
+  fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
+});
