@@ -33,6 +33,8 @@ export class ToolPolicies {
   readonly hasEnforcedToolRules: boolean;
   /** Some enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
+  /** Some policy, enforced or Shadow, has `restrictedActions`. */
+  readonly restrictsActions: boolean;
   /** Some enforced policy turns long calls into tasks. */
   readonly hasLongRunning: boolean;
   readonly #globs: ToolGlobs;
@@ -47,6 +49,7 @@ export class ToolPolicies {
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
     this.hasLongRunning = this.#longRunning.length > 0;
     this.hidesTools = enforced.some(({ hides }) => hides);
+    this.restrictsActions = tools.some(({ restrictedActions }) => restrictedActions.length > 0);
     this.hasToolRules = tools.length > 0 || rules.some(isAboutTools);
     this.hasEnforcedToolRules =
       enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));

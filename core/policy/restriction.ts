@@ -1,7 +1,8 @@
 // One common form for `restrictedTools`, `allowedTools`, `restrictedActions` and `restrictedCalls`.
 
-import { ACTION_SETS, isNameOf, type RestrictedAction } from '../action/actions.ts';
+import { ACTION_SETS, ACTIONS, isNameOf, type RestrictedAction } from '../action/actions.ts';
 import { ARGUMENT_READERS } from '../action/argument-actions.ts';
+import { actionsOfParameters } from '../action/parameter-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
@@ -59,7 +60,25 @@ function restrictAction(rule: ToolRule, action: RestrictedAction): Restriction[]
     }),
   );
   const covers = ({ toolNames }: Call): boolean => toolNames.some((name) => isNameOf(action, name));
-  return [{ rule, what, covers }, ...byArguments];
+  // Chains are cached by the names of a tool, and its schema may change. So only the condition reads the schema.
+  const bySchema: Restriction = {
+    rule,
+    what,
+    readsArgs: true,
+    covers: ({ isFromModel }) => isFromModel === true,
+    condition: ({ actionParameters, args = UNREADABLE_ARGS }) =>
+      actionParameters !== undefined &&
+      (args === UNREADABLE_ARGS || actionsOfParameters(actionParameters, args).includes(action)),
+  };
+  return [{ rule, what, covers }, ...byArguments, bySchema];
+}
+
+/** Whether `restrictedActions` recognizes a tool with these names without its schema, for any action. */
+export function isRecognizedByName(names: readonly string[]): boolean {
+  return (
+    ARGUMENT_READERS.some(({ tools }) => matchesTool(tools, names)) ||
+    names.some((name) => ACTIONS.some((action) => isNameOf(action, name)))
+  );
 }
 
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {

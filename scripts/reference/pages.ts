@@ -10,13 +10,14 @@ import { POLICY_SECTIONS } from './policy.ts';
 import { PROVIDER_SECTIONS } from './providers.ts';
 import { ROUTE_SECTIONS } from './routes.ts';
 import { SDK_SECTIONS } from './sdks.ts';
+import { TOOL_TYPE_SECTIONS } from './tool-types.ts';
 
 export const PAGES: Readonly<Record<string, Sections>> = {
   'command-line.md': COMMAND_LINE_SECTIONS,
   'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS, ...SDK_SECTIONS },
   'metrics.md': METRIC_SECTIONS,
   'pods.md': POD_SECTIONS,
-  'policy.md': POLICY_SECTIONS,
+  'policy.md': { ...POLICY_SECTIONS, ...TOOL_TYPE_SECTIONS },
   'providers.md': PROVIDER_SECTIONS,
   'routes.md': ROUTE_SECTIONS,
 };

@@ -34,6 +34,7 @@ export function toSharedCall(
     inputTokens,
     maxOutputTokens,
     args,
+    actionParameters,
     run,
     subagent,
     delegation,

@@ -10,6 +10,7 @@ import { createHeaderRoles } from '../../identity/header-roles.ts';
 import { SubagentTree } from '../../identity/subagent-tree.ts';
 import { KnownRuns } from '../../protocol/json/known-runs.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { ToolCatalog } from '../../steps/model-tools/tool-catalog.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
 import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
 import { BackgroundJobs } from './background-jobs.ts';
@@ -28,6 +29,7 @@ export type HttpProxyOptions = Omit<
   | 'admissions'
   | 'callers'
   | 'toolServers'
+  | 'toolCatalog'
   | 'jobs'
   | 'bodyMemory'
   | 'redirects'
@@ -76,6 +78,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      toolCatalog: new ToolCatalog(options.log),
       knownRuns: new KnownRuns(),
       rejectedEdits: new RejectedEdits(),
       toolServers: new ToolServers(options, this.#open),

@@ -5,6 +5,7 @@ import type { KnownRuns } from '../../protocol/json/known-runs.ts';
 import type { Meter } from '../../protocol/meter/meter.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
 import type { RecordStore } from '../../steps/model-tools/record-store.ts';
+import type { ToolCatalog } from '../../steps/model-tools/tool-catalog.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { CallerSources } from './caller.ts';
@@ -19,6 +20,7 @@ export type ProxyContext = AdmissionContext & {
   readonly maxBodyBytes: number;
   /** Tool calls that were withheld from models' answers. */
   readonly withheld: RecordStore;
+  readonly toolCatalog: ToolCatalog;
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
   readonly jobs: BackgroundJobs;

@@ -8,6 +8,9 @@ import type { JsonScan } from '../json/json-scan.ts';
 import { ContentVisitor } from './content-visitor.ts';
 import { type ModelPath, OtherModelReader, runsModel } from './other-models.ts';
 
+/** Whether the client runs a tool. Its JSON lies between `start` and the position of the scan. */
+type RunnerTest = (type: string, start: number) => boolean;
+
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 const LOWER_N = 0x6e;
@@ -129,7 +132,7 @@ export class InputMeter {
    * Consumes tool definitions, and counts them and their code. Returns how many the provider runs: those with a type
    * for which `isRunByCaller` is false.
    */
-  readTools(isRunByCaller?: (type: string) => boolean): Steps<number> {
+  readTools(isRunByCaller?: RunnerTest): Steps<number> {
     return this.readToolList(() => this.takeTool(isRunByCaller));
   }
 
@@ -217,14 +220,14 @@ export class InputMeter {
   }
 
   /** Consumes one tool. Returns 1 if the provider runs it. */
-  private *takeTool(isRunByCaller: ((type: string) => boolean) | undefined): Steps<number> {
+  private *takeTool(isRunByCaller: RunnerTest | undefined): Steps<number> {
     this.tools += 1;
     const { scan } = this;
     const start = scan.pos;
     const type = yield* takeType(scan);
     if (type === undefined) return 0;
     if (runsModel(type)) yield* this.otherModels.readTool(scan, start, type);
-    return isRunByCaller === undefined || isRunByCaller(type) ? 0 : 1;
+    return isRunByCaller === undefined || isRunByCaller(type, start) ? 0 : 1;
   }
 
   /** Consumes one item of an array of texts, or a run of tokens up to the next yield. Returns true for tokens. */

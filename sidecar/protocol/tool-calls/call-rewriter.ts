@@ -75,6 +75,11 @@ class PartNumbers {
     return [];
   }
 
+  /** The provider gives the index of a removed part to the next one, so the later parts do not move up. */
+  reuse(index: number): void {
+    if (this.#leftOut.at(-1) === index) this.#leftOut.pop();
+  }
+
   /** Starts the next answer, in which the provider counts from 0 again. */
   next(): void {
     this.#first = this.#next;

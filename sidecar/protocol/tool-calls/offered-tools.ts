@@ -6,6 +6,9 @@ import { isSame, type RequestDocument } from './request-document.ts';
 /** The text in place of content that only referred to removed tools. */
 export const NO_TOOL = 'No such tool is available.';
 
+/** The schema of a tool that takes plain text, which rules see as the argument `input`. */
+export const FREEFORM_SCHEMA = { properties: { input: { type: 'string' } } };
+
 /** Returns the tool itself, a restricted version of it, or undefined to remove it. */
 export type Narrow = (tool: JsonObject) => JsonObject | undefined;
 

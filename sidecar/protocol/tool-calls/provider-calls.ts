@@ -1,4 +1,4 @@
-// Counts the tools that the provider itself ran in one answer.
+// Counts the tools that the provider itself ran in one response, and collects the types of call that are unknown.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf } from '../json/json.ts';
@@ -6,10 +6,12 @@ import { textOf } from '../json/json.ts';
 /** The most calls of one tool that are counted in one answer. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
 
+const MAX_UNKNOWN_TYPES = 16;
+
 /** Maps the providers' own tool names to the common name that policies use. */
 const COMMON_NAMES: readonly (readonly [RegExp, string])[] = [
-  [/^(web_search|google_search)/, 'web_search'],
-  [/^(web_fetch|url_context)/, 'web_fetch'],
+  [/(^|:)(web_search|google_search|browser_search)/, 'web_search'],
+  [/(^|:)(web_fetch|url_context)/, 'web_fetch'],
   [/code_execution|code_interpreter/, 'code_execution'],
 ];
 
@@ -31,12 +33,24 @@ export function namesOfRemoteTool(name: unknown, server: unknown): string[] {
 
 /** Counts from the provider's usage report. For tools that the report does not name, counts the parts of the answer. */
 export class ProviderCalls {
+  /** The types of call in the response that the API's `Classifier` does not know, whoever runs them. */
+  readonly unknownTypes = new Set<string>();
   readonly #seen: (readonly string[])[] = [];
   readonly #reported = new Map<string, number>();
 
   /** Records a call that appears as a part of the answer. */
   see(names: readonly string[]): void {
     if (this.#seen.length < MAX_CALLS) this.#seen.push(names);
+  }
+
+  /** Undoes the last `see`, for a call that turns out to be incomplete. */
+  forgetLast(): void {
+    this.#seen.pop();
+  }
+
+  /** Records a type for `unknownTypes`. */
+  seeUnknown(type: string): void {
+    if (this.unknownTypes.size < MAX_UNKNOWN_TYPES) this.unknownTypes.add(type);
   }
 
   /** Records the total number of calls in the usage report so far. */

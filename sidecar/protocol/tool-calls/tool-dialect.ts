@@ -39,6 +39,10 @@ export type ToolCall = {
   readonly index: number;
   /** The events or parts in which it arrived, where its rewriter goes by them. */
   readonly pieces?: readonly JsonObject[];
+  /** Calls of one response with the same value depend on each other: after a denial, the later ones are withheld too. */
+  readonly sequence?: string;
+  /** No valid error result is known for it. If it is withheld, its notice stays text, and the model is not asked again. */
+  readonly lacksErrorResult?: boolean;
 };
 
 /**
@@ -121,6 +125,12 @@ export type Offer = {
   readonly isRunByProvider: boolean;
   /** The tool runs for every answer, but answers do not report it. */
   readonly isAlwaysRun?: boolean;
+  /** The request cannot be edited to remove the tool. */
+  readonly isFixed?: boolean;
+  /** The JSON Schema of its arguments, by which `restrictedActions` recognizes shell and file tools. */
+  readonly schema?: unknown;
+  /** Its type, if the API's `Classifier` does not know that. It is reported. */
+  readonly unknownType?: string | undefined;
 };
 
 /** Returns whether an offered tool stays. If a forced tool may not stay, the request is denied. */
@@ -140,6 +150,8 @@ export interface ToolHistory {
   restore(request: RequestDocument, withheld: WithheldCalls): void;
   /** For APIs that can store the conversation: edits the request to continue from the provider's state. */
   resume?(request: RequestDocument, continuation: Continuation): void;
+  /** Whether the request resumes a response that was cut off. The model is then not asked again. */
+  isResumption?(request: RequestDocument): boolean;
   /** Turns the request into the follow-up to this answer and these results. */
   askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
 }
@@ -151,8 +163,6 @@ export interface ToolDialect extends ToolHistory {
   readonly marker: RegExp;
   /** A stream lists its finished calls again, and a reader takes no such item of a list for a new call. */
   readonly listsCallsAgain?: true;
-  /** A text in requests that offer a provider tool although their cost is bounded. */
-  readonly offerMarker?: string;
   /** The text that keeps a client waiting in an event stream. */
   readonly keepAlive: string;
   /** The API's events have a line `event: TYPE`. */
@@ -169,8 +179,8 @@ export interface ToolDialect extends ToolHistory {
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
   /**
-   * Removes the tools that `keeps` rejects. Returns true if the request requires a tool call, and no tool is left to
-   * choose.
+   * Shows every tool to `keeps`, and removes those that it rejects. Returns true if the request requires a tool call,
+   * and no tool is left to choose.
    */
   filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

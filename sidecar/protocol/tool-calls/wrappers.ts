@@ -1,6 +1,7 @@
 // The tools through which an agent calls other tools. A call inside one is allowed or withheld together with it.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
+import { toArguments } from '../json/json.ts';
 import { callsOfBridge, callsOfCodeMode, callsOfSelector, namesInOpenClaw } from './openclaw-calls.ts';
 import type { OpenClawCall } from './openclaw-request.ts';
 import { callsOfProgram } from './program-calls.ts';
@@ -29,8 +30,12 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
       rules: 'all',
     },
   ],
-  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call.
-  ['tool_call', { unwrap: (args) => args && callsOfSelector(args), rules: 'named' }],
+  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call. Qwen Code has the
+  // first too.
+  [
+    'tool_call',
+    { unwrap: (args) => args && (callsOfDeferred(args) ?? callsOfSelector(args)), rules: 'named' },
+  ],
   ['tool_search_code', { unwrap: (args) => args && callsOfBridge(textOf(args.code)), rules: 'named' }],
 ]);
 
@@ -62,6 +67,16 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   // Another agent may have a tool of the same name that wraps nothing.
   const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(inner?.length));
   return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], inner };
+}
+
+/** Qwen Code calls a deferred tool with exactly a `name` and `arguments`. Undefined for any other form. */
+function callsOfDeferred({
+  name,
+  arguments: args,
+  ...others
+}: NonNullable<ToolCall['args']>): NamedCall[] | undefined {
+  if (typeof name !== 'string' || args === undefined || Object.keys(others).length > 0) return undefined;
+  return [{ names: namesOfTool(name), args: toArguments(args) }];
 }
 
 function textOf(value: unknown): string {

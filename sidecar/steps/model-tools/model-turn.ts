@@ -10,13 +10,14 @@ import type { CallFacts } from '../../protocol/protocol.ts';
 import type { AnswerRoom } from '../../protocol/response/answer-room.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import type { ModelAnswer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
+import type { ModelAnswer, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { Withholding } from './answer-filter.ts';
 import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
 import type { RecordStore } from './record-store.ts';
+import type { ParameterLookup, ToolCatalog } from './tool-catalog.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
@@ -28,6 +29,7 @@ const MAX_NAMED = 32;
 
 export type TurnContext = AdmissionContext & {
   readonly withheld: RecordStore;
+  readonly toolCatalog: ToolCatalog;
   readonly maxBodyBytes: number;
 };
 
@@ -59,6 +61,8 @@ export class ModelTurn implements ResponseGuard {
   #alwaysRun: (readonly string[])[] = [];
   /** The tools that were removed from the request. */
   readonly #removed = new Set<string>();
+  /** Undefined until the tools of the request have been read. */
+  #parametersOf: ParameterLookup | undefined;
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
@@ -133,7 +137,7 @@ export class ModelTurn implements ResponseGuard {
   #toBody(body: Buffer, edit?: () => void): Buffer | Denial {
     try {
       edit?.();
-      return this.#filterOffers(body) ?? this.#document?.toBytes() ?? body;
+      return this.#filterOffers() ?? this.#document?.toBytes() ?? body;
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       return malformed('The history has too many parts to be checked for tool calls: shorten it.');
@@ -160,6 +164,8 @@ export class ModelTurn implements ResponseGuard {
   answered(...[latest, isWhole]: Parameters<ResponseGuard['answered']>): boolean {
     const ran = this.#host.isFetched ? [] : [...latest.providerCalls.list(), ...this.#alwaysRun];
     if (ran.length > 0) this.#decider.charge(ran);
+    for (const type of latest.providerCalls.unknownTypes) this.#reportUnknown(type);
+    this.#decisions?.endAnswer();
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
     this.#calls = 0;
@@ -171,6 +177,8 @@ export class ModelTurn implements ResponseGuard {
         isNoneLeft &&
         answer.canContinue &&
         this.#asksLeft > 0 &&
+        !denied.some(({ lacksErrorResult }) => lacksErrorResult) &&
+        !this.dialect.isResumption?.(this.#request) &&
         !this.#context.admissions.isDraining &&
         this.#host.mayCopy(this.#body?.length ?? 0);
       this.#remember(answer, denied, asksAgain);
@@ -196,7 +204,11 @@ export class ModelTurn implements ResponseGuard {
   }
 
   get #decider(): ToolDecisions {
-    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller());
+    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), (names) => {
+      // A response that is fetched later has no request with tools.
+      this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, []);
+      return this.#parametersOf(names);
+    });
     return this.#decisions;
   }
 
@@ -215,37 +227,39 @@ export class ModelTurn implements ResponseGuard {
     this.#settlesConversation = keptId === this.#facts?.conversation && continuation.results.length > 0;
   }
 
-  #filterOffers(body: Buffer): Denial | undefined {
+  #reportUnknown(type: string): void {
+    this.#context.toolCatalog.reportUnknown(type, this.#host.toCaller().call.upstream);
+  }
+
+  #filterOffers(): Denial | undefined {
     const { readsToolCallsInAnswers, policies } = this.#context.governor.active;
-    const { hidesTools } = policies.toolPolicies;
-    const isUnbounded = this.#facts?.isUnbounded;
-    const { offerMarker } = this.dialect;
-    if (
-      !readsToolCallsInAnswers ||
-      !(hidesTools || isUnbounded || (offerMarker && hasText(body, offerMarker)))
-    )
-      return undefined;
+    if (!readsToolCallsInAnswers) return undefined;
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());
     this.#alwaysRun = [];
+    const offered: Offer[] = [];
     let ofFirst: Denial | undefined;
     let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
-      const offerDenial = offers.denialOf(offer);
+      if (offer.unknownType) this.#reportUnknown(offer.unknownType);
+      offered.push(offer);
+      const offerDenial = offer.isFixed ? undefined : offers.denialOf(offer);
       if (offerDenial === undefined) return true;
       this.#removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= offerDenial;
       if (isForced) ofForced ??= offerDenial;
       return false;
     });
+    if (policies.toolPolicies.restrictsActions)
+      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, offered);
     const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
     const advice = 'The request forces this tool: let the model choose.';
     return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };
   }
 
   #withhold(
-    { part, names: [tool = ''] }: ToolCall,
+    { part, names: [tool = ''], lacksErrorResult = false }: ToolCall,
     callsBefore: number,
     recorded: RecordedDenial,
   ): Withholding {
@@ -259,6 +273,7 @@ export class ModelTurn implements ResponseGuard {
       part,
       callsBefore,
       notice,
+      lacksErrorResult,
       result: this.dialect.toResult(part, toErrorText(tool, recorded.denial)),
     });
     return { notice };

@@ -17,6 +17,7 @@ import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
 import { type NamedCall, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
+import type { ParameterLookup } from './tool-catalog.ts';
 
 /** The sidecar cannot see how long such a tool runs, so it charges no time. */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
@@ -37,6 +38,8 @@ const UNREADABLE = malformed(
 );
 
 const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
+
+const SKIPPED = 'This action was skipped, because an earlier one of its toolset was denied.';
 
 /** Who calls the model. */
 export type ModelCaller = {
@@ -61,8 +64,13 @@ export class ToolDecisions {
   readonly #caller: ModelCaller;
   /** One for all calls, because they share the client's timeout. */
   readonly #admission: Admission;
+  readonly #parametersOf: ParameterLookup | undefined;
+  /** The denial that ended each sequence of the current response. See `ToolCall.sequence`. */
+  readonly #endedSequences = new Map<string | undefined, RecordedDenial>();
 
-  constructor(context: AdmissionContext, caller: ModelCaller) {
+  /** Without `parametersOf`, `restrictedActions` recognizes tools only by their names. */
+  constructor(context: AdmissionContext, caller: ModelCaller, parametersOf?: ParameterLookup) {
+    this.#parametersOf = parametersOf;
     this.#context = context;
     this.#caller = caller;
     this.#admission = new Admission(context);
@@ -92,6 +100,11 @@ export class ToolDecisions {
   /** False if the call waits. `next` is then called when it is decided. */
   #decideOne(answered: AnsweredCall, next: () => void): boolean {
     const { toolCall } = answered;
+    const earlier = this.#endedSequences.get(toolCall.sequence);
+    if (earlier !== undefined) {
+      answered.denied = { ...earlier, denial: { ...earlier.denial, detail: SKIPPED } };
+      return true;
+    }
     const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
     if (inner === undefined && this.#context.governor.active.hasEnforcedToolRules) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
@@ -110,6 +123,8 @@ export class ToolDecisions {
             ...result.recorded,
             denial: this.#withHint(result.recorded.denial, inner ?? []),
           };
+        if (answered.denied !== undefined && toolCall.sequence !== undefined)
+          this.#endedSequences.set(toolCall.sequence, answered.denied);
         if (isLater) next();
       },
     });
@@ -166,6 +181,11 @@ export class ToolDecisions {
       this.#context.governor.charge(this.#toRequest(names), count);
   }
 
+  /** Call when a response has ended. The calls of the next one start new sequences. */
+  endAnswer(): void {
+    this.#endedSequences.clear();
+  }
+
   /** Called when the client has disconnected. */
   abandon(): void {
     this.#admission.abandon();
@@ -216,6 +236,7 @@ export class ToolDecisions {
       tool,
       toolNames,
       args,
+      actionParameters: this.#parametersOf?.(names),
       method: '',
       path: '',
       maxOutputTokens: 0,

@@ -19,7 +19,11 @@ import type { RecordStore } from './record-store.ts';
 const MAX_LOOKUPS = 10_000;
 
 /** A call that was just withheld. */
-export type DeniedToolCall = WithheldCall & { readonly notice: ToolNotice | undefined };
+export type DeniedToolCall = WithheldCall & {
+  readonly notice: ToolNotice | undefined;
+  /** See `ToolCall.lacksErrorResult`. */
+  readonly lacksErrorResult: boolean;
+};
 
 /** The records are separate for each API, because one API would not accept the calls of another. */
 export class WithheldMemory implements WithheldCalls {
@@ -76,12 +80,12 @@ export class WithheldMemory implements WithheldCalls {
     const { parts, thinkingLengths } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
-    for (const [at, { notice, ...call }] of denied.entries()) {
+    for (const [at, { notice, lacksErrorResult, ...call }] of denied.entries()) {
       const position = positionOf(call.part, parts);
       const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
       const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
       const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
-      if (key !== undefined)
+      if (key !== undefined && !lacksErrorResult)
         records.set(key, [...(records.get(key) ?? []), { ...call, thinkingLengths, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({

@@ -2,6 +2,7 @@
 // its response is done, all events wait here. A denied call is left out, and the model gets an error as its result.
 
 import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../protocol/json/json.ts';
+import { isUnknownCall } from '../../../protocol/openai/responses/tool-types.ts';
 import { toCall, toResult } from '../../../protocol/openai/responses/tools/call-items.ts';
 import { toErrorText } from '../../../protocol/tool-calls/notice.ts';
 import { MAX_CALLS } from '../../../protocol/tool-calls/tool-dialect.ts';
@@ -67,6 +68,8 @@ export class ToolGate {
     const items = type.includes('function_call')
       ? [streamed]
       : [mapOf(event.item), ...mapsOf(response.output)];
+    for (const item of items.filter(isUnknownCall))
+      this.#socket.context.toolCatalog.reportUnknown(textOf(item.type), this.#socket.request.upstream.name);
     for (const item of items.filter((each) => each.type === 'function_call')) {
       this.#calls.set(item.id, item);
       this.#unfinished.add(event.response_id ?? response.id);

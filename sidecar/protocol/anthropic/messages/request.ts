@@ -18,6 +18,7 @@ import {
   readText,
 } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { runnerOfTool } from './tool-types.ts';
 import { parseUserId, type UserId } from './user-id.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -45,9 +46,6 @@ const METADATA_FIELDS = new JsonKeyTable(['user_id']);
 const THINKING_FIELDS = new JsonKeyTable(['budget_tokens']);
 const THREAD_FIELDS = new JsonKeyTable(['previous_message_id']);
 const CONTEXT_FIELDS = new JsonKeyTable(['edits']);
-
-/** Tools of any other type (searches, code, remote servers) are run by the provider within the call. */
-export const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|memory_)/;
 
 /**
  * Parses a messages request. The user and the session come from `metadata.user_id`. The body needs no edit, because
@@ -187,7 +185,7 @@ class MessagesRequest implements RequestReader<Field> {
   }
 
   private *readTools(): Steps {
-    if ((yield* this.input.readTools((type) => RUN_BY_CALLER.test(type))) > 0) this.isUnbounded = true;
+    if ((yield* this.input.readTools((type) => runnerOfTool(type) === 'agent')) > 0) this.isUnbounded = true;
   }
 
   private readMetadata(): Steps {

@@ -2,6 +2,7 @@
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import { mapOf, parseExactly } from '../../json/json.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
@@ -13,6 +14,7 @@ import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
+import { isAgentTool, runnerOfTool } from './tool-types.ts';
 
 const FIELDS = new JsonKeyTable([
   'model',
@@ -40,17 +42,8 @@ type Field = (typeof FIELDS.names)[number];
 /** The API accepts no smaller cap. */
 const LEAST_CAP = 16;
 
-/** Tools of any other type (searches, interpreters, remote servers) are run by the provider within the call. */
-export const RUN_BY_CALLER: ReadonlySet<string> = new Set([
-  'function',
-  'custom',
-  'namespace',
-  'computer',
-  'computer_use_preview',
-  'local_shell',
-  'shell',
-  'apply_patch',
-]);
+/** A longer tool is not parsed to see who runs it, and counts as the provider's. */
+const MAX_TOOL_BYTES = 64 * 1_024;
 
 const OPEN_OBJECT = 0x7b;
 const KEYS = new JsonKeyTable(['id']);
@@ -188,7 +181,14 @@ class ResponsesRequest implements RequestReader<Field> {
   }
 
   private *readTools(): Steps {
-    this.runsTools = (yield* this.input.readTools((type) => RUN_BY_CALLER.has(type))) > 0;
+    const { scan } = this;
+    const isRunByCaller = (type: string, from: number): boolean => {
+      // A request with a shell counts as bounded, wherever the shell runs.
+      if (type === 'shell' || runnerOfTool(type) === 'agent') return true;
+      if (scan.pos - from > MAX_TOOL_BYTES) return false;
+      return isAgentTool(mapOf(parseExactly(scan.bytes.toString('utf8', from, scan.pos))));
+    };
+    this.runsTools = (yield* this.input.readTools(isRunByCaller)) > 0;
   }
 }
 

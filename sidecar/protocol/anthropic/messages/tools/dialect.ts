@@ -11,7 +11,8 @@ export const tools: ToolDialect = {
   ...history,
   name: 'anthropic/messages',
   // The ends of "tool_use" and "partial_json". With one prefix, the search is faster than for the whole words.
-  marker: toMarker(/l_(?:use|json)"/),
+  // "input" finds a call of an unknown type, and "incomplete" the end of a provider's call that does not count.
+  marker: toMarker(/l_(?:use|json)"|"in(?:put"|complete": ?true)/),
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new MessageReader(providerCalls),

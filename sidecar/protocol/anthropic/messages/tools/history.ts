@@ -14,10 +14,25 @@ const FORMS: MessageForms = {
 
 export const history: ToolHistory = {
   signatureOf,
-  toResult: (call, content) => ({ type: 'tool_result', tool_use_id: call.id, is_error: true, content }),
+  // The API rejects the result of a toolset's action without the name of the toolset.
+  toResult: ({ id, toolset_name }, content) => ({
+    type: 'tool_result',
+    tool_use_id: id,
+    ...(toolset_name ? { toolset_name } : {}),
+    is_error: true,
+    content,
+  }),
   toStored: (call, { parts }) => (parts.some(signatureOf) ? call : { ...call, input: {} }),
-  restore: (request, withheld) => restoreMessages(request, withheld, FORMS),
+  restore(request, withheld) {
+    const lastRole = (): unknown => mapOf(listOf(request.get('messages')).at(-1)).role;
+    const isTurnOpen = isResumption(request) && lastRole() === 'assistant';
+    restoreMessages(request, withheld, FORMS);
+    // A resumption must end with the content so far. The results follow in the request after the turn.
+    if (isTurnOpen && lastRole() === 'user')
+      request.set('messages', listOf(request.get('messages')).slice(0, -1));
+  },
   resume,
+  isResumption,
   askAgain(request, { id, parts, container }, results) {
     if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
     // A forced tool would be chosen again.
@@ -33,6 +48,10 @@ export const history: ToolHistory = {
 
 function signatureOf(block: JsonObject): string {
   return textOf(block.type === 'redacted_thinking' ? block.data : block.signature);
+}
+
+function isResumption(request: RequestDocument): boolean {
+  return Boolean(mapOf(request.get('resumption')).token);
 }
 
 function resume(request: RequestDocument, { answerId, results }: Continuation): void {

@@ -5,8 +5,9 @@ import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/jso
 import { NO_TOOL, narrowTools, removeReferences } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
-import { RUN_BY_CALLER } from '../request.ts';
+import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfTool } from '../tool-types.ts';
+import { familyOf, narrowActions } from './toolsets.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const offered = mapsOf(request.get('tools'));
@@ -14,7 +15,28 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const left = new Set(mapsOf(request.get('tools')).map(idOf));
   const removed = new Set(offered.map(idOf).filter((id) => !left.has(id)));
   if (removed.size > 0) mendRest(request, removed);
+  for (const tool of toolsInMessages(request)) keeps({ ...offerOf(tool), isFixed: true }, false);
   return isNoChoiceLeft;
+}
+
+/** The tools that `tool_addition` blocks define. Only system messages have those, so no other is parsed. */
+function toolsInMessages(request: RequestDocument): JsonObject[] {
+  if (!request.includes('"tool_definition"')) return [];
+  return mapsOf(request.get('messages'))
+    .filter(({ role }) => role === 'system')
+    .flatMap(({ content }) => mapsOf(content))
+    .map(({ tool }) => mapOf(tool).definition)
+    .filter(isMap);
+}
+
+/** A tool of an unknown type counts as the provider's, so that it is removed if a rule denies it. */
+function offerOf(tool: JsonObject): Offer {
+  const type = textOf(tool.type ?? 'custom');
+  const name = textOf(tool.name ?? familyOf(type) ?? type);
+  const runner = runnerOfTool(type);
+  if (runner === 'agent')
+    return { names: namesOfTool(name), isRunByProvider: false, schema: tool.input_schema };
+  return { names: namesOfProviderTool(name), isRunByProvider: true, unknownType: runner ? undefined : type };
 }
 
 /** What a tool, a server's tool set and a reference to either have in common. */
@@ -49,10 +71,10 @@ function narrowOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const narrow = (tool: JsonObject): JsonObject | undefined => {
     if (tool.type === 'mcp_toolset')
       return keepsServer(tool.mcp_server_name) ? narrowToolset(tool, keeps) : undefined;
-    const name = textOf(tool.name ?? tool.type);
-    const isRunByProvider = !RUN_BY_CALLER.test(textOf(tool.type ?? 'custom'));
-    const names = isRunByProvider ? namesOfProviderTool(name) : namesOfTool(name);
-    return keeps({ names, isRunByProvider }, choice.name === name) ? tool : undefined;
+    const family = familyOf(tool.type);
+    if (family !== undefined && runnerOfTool(tool.type) === 'agent')
+      return narrowActions(tool, family, keeps);
+    return keeps(offerOf(tool), choice.name === textOf(tool.name ?? tool.type)) ? tool : undefined;
   };
   return narrowTools(request, narrow, ['tool_choice']) && choice.type === 'any';
 }

@@ -2,8 +2,11 @@
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
+import type { UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfBlock } from '../tool-types.ts';
+import { toActionCall } from './toolsets.ts';
 
 export class MessageReader extends BlockReader {
   #container: unknown;
@@ -20,7 +23,7 @@ export class MessageReader extends BlockReader {
       case 'content_block_delta':
         return this.#add(index, mapOf(event.delta), event);
       case 'content_block_stop':
-        return this.stop(index, event);
+        return event.incomplete === true ? this.#discard(index, event) : this.stop(index, event);
       case 'message_delta':
         return this.#readMessage({ ...mapOf(event.delta), usage: event.usage });
       case 'message_start':
@@ -36,11 +39,35 @@ export class MessageReader extends BlockReader {
   }
 
   protected toPart(block: JsonObject): [JsonObject, ('agent' | 'provider')?] {
-    const { type, name, server_name } = block;
-    if (type === 'tool_use') return [{ ...block }, 'agent'];
-    if (type === 'server_tool_use') this.providerCalls?.see(namesOfProviderTool(textOf(name)));
-    if (type === 'mcp_tool_use') this.providerCalls?.see(namesOfRemoteTool(name, server_name));
-    return textOf(type).endsWith('_tool_use') ? [{ ...block }, 'provider'] : [{ ...block }];
+    const runner = runnerOfBlock(block.type);
+    if (runner === 'provider') this.providerCalls?.see(namesAtProvider(block));
+    if (runner === 'provider' || runner === 'agent') return [{ ...block }, runner];
+    if (!isUnknownCall(block)) return [{ ...block }];
+    // The agent may run it, so it is decided like the agent's calls.
+    this.providerCalls?.seeUnknown(textOf(block.type));
+    return [{ ...block }, 'agent'];
+  }
+
+  protected override toCall(unfinished: UnfinishedCall): ToolCall {
+    const call = super.toCall(unfinished);
+    const { type, name, toolset_name } = call.part;
+    if (type !== 'tool_use')
+      return { ...call, names: name ? call.names : [textOf(type)], lacksErrorResult: true };
+    return textOf(toolset_name) === '' ? call : toActionCall(call, textOf(toolset_name));
+  }
+
+  /**
+   * An incomplete block is not part of the message, and a resumption sends it again from its start. Such a call becomes a
+   * stray, and counts only once it is complete. It must not pass: the SDK would join it with whatever block comes next,
+   * even with the notice of its denial.
+   */
+  #discard(index: unknown, event: JsonObject): ToolCall[] {
+    const part = this.at(index) ?? {};
+    if (this.parts.at(-1) === part) {
+      this.parts.pop();
+      if (runnerOfBlock(part.type) === 'provider') this.providerCalls?.forgetLast();
+    }
+    return this.stop(index, event).map((call) => ({ ...call, names: [], args: undefined }));
   }
 
   /** Calls that the model's own code makes arrive complete in message_start. */
@@ -64,4 +91,12 @@ export class MessageReader extends BlockReader {
         if (typeof text === 'string') part[field] = textOf(part[field]) + text;
     return [];
   }
+}
+
+function namesAtProvider({ type, name, server_name }: JsonObject): string[] {
+  return type === 'mcp_tool_use' ? namesOfRemoteTool(name, server_name) : namesOfProviderTool(textOf(name));
+}
+
+function isUnknownCall({ type, input }: JsonObject): boolean {
+  return runnerOfBlock(type) === undefined && (input !== undefined || textOf(type).endsWith('tool_use'));
 }

@@ -59,6 +59,8 @@ export class MessageRewriter extends PieceRewriter {
     const given = numberOf(event.index);
     const text = texts.get(event);
     if (text !== undefined) {
+      // The block after an incomplete one has the same index.
+      if (event.incomplete === true) this.numbers.reuse(given);
       const replaced = event.type === 'content_block_start' ? this.#replace(given, text) : [];
       return replaced.flatMap(([index, block]) => toEvents(index, block));
     }

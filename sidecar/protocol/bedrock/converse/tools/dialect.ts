@@ -10,7 +10,7 @@ import { ConverseRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'bedrock/converse',
-  marker: toMarker(/toolUse"/),
+  marker: toMarker(/(?:Use|Call)"/),
   // Its streams are never server-sent events.
   keepAlive: '',
   namesEvents: false,

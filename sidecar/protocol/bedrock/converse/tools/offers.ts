@@ -6,6 +6,7 @@ import { NO_TOOL, removeReferences } from '../../../tool-calls/offered-tools.ts'
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfTool } from './tool-types.ts';
 
 /** Bedrock rejects a history with calls in a request without tools. */
 const STAND_IN = {
@@ -22,11 +23,14 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const offered = mapsOf(config.tools);
   const removed = new Set<unknown>();
   const kept = offered.filter((tool) => {
+    for (const type of Object.keys(tool).filter((member) => runnerOfTool(member) === undefined))
+      keeps({ names: [type], isRunByProvider: true, isFixed: true, unknownType: type }, false);
     if (!isTool(tool)) return true;
     const isRunByProvider = isMap(tool.systemTool);
     const name = textOf(mapOf(tool.systemTool ?? tool.toolSpec).name);
     const names = isRunByProvider ? namesOfProviderTool(name) : namesOfTool(name);
-    if (!keeps({ names, isRunByProvider }, mapOf(choice.tool).name === name)) removed.add(name);
+    const schema = mapOf(mapOf(tool.toolSpec).inputSchema).json;
+    if (!keeps({ names, isRunByProvider, schema }, mapOf(choice.tool).name === name)) removed.add(name);
     return !removed.has(name);
   });
   if (removed.size === 0) return false;

@@ -4,6 +4,7 @@ import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfBlock } from './tool-types.ts';
 
 export class ConverseReader extends BlockReader {
   /** The answer has a block that is not assembled, such as an image or the result of a provider's tool. */
@@ -31,6 +32,9 @@ export class ConverseReader extends BlockReader {
 
   protected toPart(block: JsonObject): [JsonObject, ('agent' | 'provider')?] {
     const { toolUse } = block;
+    for (const member of Object.keys(block))
+      if (/(?:Use|Call)$/.test(member) && runnerOfBlock(member) === undefined)
+        this.providerCalls?.seeUnknown(member);
     if (!isMap(toolUse)) return [{ ...block }];
     const runner = toolUse.type === 'server_tool_use' ? 'provider' : 'agent';
     if (runner === 'provider') this.providerCalls?.see(namesOfProviderTool(textOf(toolUse.name)));

@@ -11,7 +11,7 @@ import { fieldOf, nameIn } from './spelling.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'gemini/generate',
-  marker: toMarker(/functionCall"|executableCode"|webSearchQueries"|urlMetadata"/),
+  marker: toMarker(/Call"|executableCode"|webSearchQueries"|urlMetadata"/),
   // Gemini's SDKs treat an SSE comment as an error.
   keepAlive: '\r\n\r\n',
   namesEvents: false,

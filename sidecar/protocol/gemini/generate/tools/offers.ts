@@ -6,8 +6,9 @@ import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
+import { runnerOfTool } from './tool-types.ts';
 
 /** The functionCallingConfig of a request, with the fields that tool rules edit in one spelling. */
 export function callingOf(request: RequestDocument): JsonObject {
@@ -35,7 +36,7 @@ export function setCalling(request: RequestDocument, fields: JsonObject | undefi
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const calling = callingOf(request);
   const narrowFunction = (tool: JsonObject): JsonObject | undefined =>
-    keeps({ names: namesOfTool(textOf(tool.name)), isRunByProvider: false }, false) ? tool : undefined;
+    keeps(offerOfFunction(tool), false) ? tool : undefined;
   const narrowServer = (server: JsonObject): JsonObject | undefined =>
     keeps({ names: namesOfRemoteServer(textOf(server.name)), isRunByProvider: true }, false)
       ? server
@@ -45,8 +46,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     if (name === 'function_declarations') return narrowGroup(set, field, narrowFunction)?.[field];
     if (name === 'mcp_servers' && Array.isArray(set[field]))
       return narrowGroup(set, field, narrowServer)?.[field];
-    const names = name === 'mcp_servers' ? ['remote_mcp'] : namesOfProviderTool(name);
-    return set[field] === null || keeps({ names, isRunByProvider: true }, false) ? set[field] : undefined;
+    return set[field] === null || keeps(offerOfField(name), false) ? set[field] : undefined;
   };
   const narrow = (set: JsonObject): JsonObject | undefined => {
     const fields = Object.keys(set).map((field) => [field, narrowField(set, field)] as const);
@@ -61,6 +61,22 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   // The API rejects this config without functions.
   if (lostFunctions) setCalling(request, undefined);
   return (isEmpty || lostFunctions || allowed === undefined) && calling.mode === 'ANY';
+}
+
+function offerOfFunction(tool: JsonObject): Offer {
+  const schema = tool.parameters ?? fieldOf(tool, 'parametersJsonSchema');
+  return { names: namesOfTool(textOf(tool.name)), isRunByProvider: false, schema };
+}
+
+function offerOfField(name: string): Offer {
+  if (name === 'mcp_servers') return { names: ['remote_mcp'], isRunByProvider: true };
+  // The agent runs it, but its calls look like those of any function. So it is checked now, like a provider's tool.
+  if (name === 'computer_use') return { names: [name, 'computer'], isRunByProvider: true };
+  return {
+    names: namesOfProviderTool(name),
+    isRunByProvider: true,
+    unknownType: runnerOfTool(name) ? undefined : name,
+  };
 }
 
 function hasFunctions(request: RequestDocument): boolean {

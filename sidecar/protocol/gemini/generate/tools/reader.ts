@@ -4,6 +4,7 @@ import { isMap, type JsonObject, listOf, mapOf, mapsOf, numberOf, textOf } from 
 import { assign, CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { joinPieces } from './partial-args.ts';
+import { runnerOfPart } from './tool-types.ts';
 
 export function partsOf(candidate: JsonObject): JsonObject[] {
   return mapsOf(mapOf(candidate.content).parts);
@@ -41,6 +42,8 @@ export class ContentReader extends CallReader {
     if (isMap(part.functionCall)) return this.#takePiece(index, part, part.functionCall);
     if (part.text !== '' || part.thoughtSignature) this.parts.push(part);
     if (isMap(part.executableCode)) this.providerCalls?.see(['code_execution']);
+    for (const field of Object.keys(part))
+      if (field.endsWith('Call') && runnerOfPart(field) === undefined) this.providerCalls?.seeUnknown(field);
     return [];
   }
 

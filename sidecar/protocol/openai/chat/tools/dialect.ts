@@ -4,7 +4,7 @@ import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { history } from './history.ts';
 import { SILENT_TOKENS } from './logprobs.ts';
-import { filterOffers, SEARCH_FIELD } from './offers.ts';
+import { filterOffers } from './offers.ts';
 import { ChatReader } from './reader.ts';
 import { ChatRewriter } from './rewriter.ts';
 
@@ -12,10 +12,9 @@ export const tools: ToolDialect = {
   ...history,
   name: 'openai/chat',
   marker: toMarker(new RegExp(`_calls?"(?!:null)|${SILENT_TOKENS.source}`)),
-  offerMarker: SEARCH_FIELD,
   keepAlive: ': keep-alive\n\n',
   namesEvents: false,
-  createReader: () => new ChatReader(),
+  createReader: (providerCalls) => new ChatReader(providerCalls),
   createRewriter: (answerId, callsBefore, lengths) =>
     new ChatRewriter(answerId, callsBefore, lengths?.reasoning_details),
   wantsJson: (request) => textOf(mapOf(request.get('response_format')).type).startsWith('json'),

@@ -1,21 +1,19 @@
 // Filters the tools that a chat request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
-import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { FREEFORM_SCHEMA, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
-import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
-
-export const SEARCH_FIELD = 'web_search_options';
+import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfTool } from './tool-types.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
-  // The models that accept this field always search.
-  if (isMap(request.get(SEARCH_FIELD)))
-    keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
+  showOtherOffers(request, keeps);
   const choice = request.get('tool_choice');
   const narrow = (tool: JsonObject): JsonObject | undefined => {
     const isForced = isMap(choice) && nameOf(choice) === nameOf(tool);
-    return keeps({ names: namesOfTool(nameOf(tool)), isRunByProvider: false }, isForced) ? tool : undefined;
+    return keeps(offerOf(tool), isForced) ? tool : undefined;
   };
   if (isMap(choice) && isMap(choice.allowed_tools)) {
     const allowed = narrowGroup(choice.allowed_tools, 'tools', narrow);
@@ -24,6 +22,27 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
       request.set('tool_choice', allowed ? { ...choice, allowed_tools: allowed } : 'none');
   }
   return narrowTools(request, narrow, ['tool_choice', 'parallel_tool_calls']) && choice === 'required';
+}
+
+/** Shows the tools that a request offers outside of `tools`. */
+function showOtherOffers(request: RequestDocument, keeps: OfferFilter): void {
+  // The models that accept this field always search.
+  if (isMap(request.get('web_search_options')))
+    keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
+  // The predecessor of `tools`.
+  for (const legacy of mapsOf(request.get('functions')))
+    keeps({ ...offerOf({ function: legacy }), isFixed: true }, false);
+}
+
+/** Compatible servers add types for their own tools, such as `openrouter:web_search`. */
+function offerOf(tool: JsonObject): Offer {
+  const type = textOf(tool.type);
+  const runner = isMap(tool.function) || type === '' ? 'agent' : runnerOfTool(type);
+  if (runner === 'agent') {
+    const schema = isMap(tool.custom) ? FREEFORM_SCHEMA : mapOf(tool.function).parameters;
+    return { names: namesOfTool(nameOf(tool)), isRunByProvider: false, schema };
+  }
+  return { names: namesOfProviderTool(type), isRunByProvider: true, unknownType: runner ? undefined : type };
 }
 
 function nameOf(tool: JsonObject): string {

@@ -15,6 +15,7 @@ import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls
 import { MAX_CALLS, type ModelAnswer, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { CALL_FIELDS, merge, thinkingLengthsOf } from './deltas.ts';
 import { hasSilentTokens } from './logprobs.ts';
+import { runnerOfCall } from './tool-types.ts';
 
 /** The internal type of a `function_call`, the predecessor of `tool_calls`. */
 export const LEGACY = 'function_call';
@@ -84,7 +85,8 @@ export class ChatReader extends CallReader {
 
   #addToCall(choice: number, key: unknown, delta: JsonObject): void {
     let call = this.#openCallOf(choice, key, delta);
-    if (call === undefined && isBlank(delta)) return;
+    if (isUnknownCall(delta)) this.providerCalls?.seeUnknown(textOf(delta.type));
+    else if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
       call = this.open(choice, {}, [], key);
       this.parts.push(call.part);
@@ -103,6 +105,11 @@ export class ChatReader extends CallReader {
     if (key === undefined || key === null) return byId.at(-1) ?? own.findLast(hasKey) ?? own.at(-1);
     return byId.findLast(hasKey) ?? (isStray(delta) ? byId.at(-1) : undefined) ?? own.findLast(hasKey);
   }
+}
+
+/** Such a call has no name where Flyball reads one, so it becomes a stray. */
+function isUnknownCall({ type, function: given }: JsonObject): boolean {
+  return textOf(type) !== '' && runnerOfCall(type) === undefined && !isMap(given);
 }
 
 /** Some servers write empty call fields into every delta, even if there is no call. */

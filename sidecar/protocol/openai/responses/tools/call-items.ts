@@ -1,14 +1,17 @@
 // The item types with which a response asks the agent to run something.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type JsonObject, mapOf, textOf, toArguments } from '../../../json/json.ts';
+import { type JsonObject, textOf, toArguments } from '../../../json/json.ts';
 import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialect.ts';
+import { isCall } from '../tool-types.ts';
 
 type CallItem = {
   /** JSON text, or a value. */
   argumentsOf(item: JsonObject): unknown;
-  /** The fields of an error result, besides type and call_id. */
+  /** The fields of an error result, besides call_id and the usual type. */
   toFailure(error: string): JsonObject;
+  /** The API defines no error result. `toFailure` is then used only where a stored conversation requires a result. */
+  readonly lacksErrorResult?: true;
   /** Empty fields that replace the arguments; absent if the API accepts no call without real ones. */
   readonly blank?: JsonObject;
 };
@@ -16,6 +19,10 @@ type CallItem = {
 /** One transparent pixel: the result of a computer call can only be a picture. */
 const NO_SCREEN =
   'data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAQAAAC1HAwCAAAAC0lEQVR42mNkYAAAAAYAAjCB0C8AAAAASUVORK5CYII=';
+
+const NO_VIDEO = { duration_seconds: 0, has_audio: false, height: 0, width: 0, source_fps: 0 };
+
+const DONE_BY_CLIENT = { execution: 'client', status: 'completed' };
 
 const toOutput = (output: string): JsonObject => ({ output });
 
@@ -49,15 +56,39 @@ const CALL_ITEMS: ReadonlyMap<unknown, CallItem> = new Map<unknown, CallItem>([
       toFailure: () => ({ output: { type: 'computer_screenshot', image_url: NO_SCREEN } }),
     },
   ],
+  [
+    'tool_search_call',
+    {
+      argumentsOf: (item) => item.arguments,
+      toFailure: () => ({ type: 'tool_search_output', ...DONE_BY_CLIENT, tools: [] }),
+      blank: { arguments: {} },
+    },
+  ],
+  ['video_read_call', { argumentsOf: ownFieldsOf, toFailure: (output) => ({ ...DONE_BY_CLIENT, output }) }],
+  [
+    'video_metadata_call',
+    {
+      argumentsOf: ownFieldsOf,
+      toFailure: () => ({ execution: 'client', output: NO_VIDEO }),
+      lacksErrorResult: true,
+    },
+  ],
 ]);
 
-/** Whether a tool or call is a shell in one of the provider's containers. */
-export function isHosted({ environment }: JsonObject): boolean {
-  return textOf(mapOf(environment).type).startsWith('container');
+/** A call of an unknown type is assumed to follow the conventions of the others. */
+const UNKNOWN_CALL: CallItem = {
+  argumentsOf: (item) => item.arguments ?? ownFieldsOf(item),
+  toFailure: toOutput,
+  lacksErrorResult: true,
+};
+
+/** The arguments of a call that has them beside its labels. */
+function ownFieldsOf({ type, id, call_id, status, execution, caller, ...fields }: JsonObject): JsonObject {
+  return fields;
 }
 
-export function isCall(item: JsonObject): boolean {
-  return CALL_ITEMS.has(item.type) && !isHosted(item);
+function formOf({ type }: JsonObject): CallItem {
+  return CALL_ITEMS.get(type) ?? UNKNOWN_CALL;
 }
 
 /** More than any model writes in one answer. */
@@ -67,24 +98,28 @@ export function toCall(part: JsonObject, index: number): ToolCall {
   const program = part.type === 'custom_tool_call' && part.name === 'exec' ? textOf(part.input) : '';
   if (program.length > MAX_PROGRAM_LENGTH)
     throw new UnreadableAnswer(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
-  return { part, index, names: namesOf(part), args: argumentsOf(part) };
+  const call = { part, index, names: namesOf(part), args: argumentsOf(part) };
+  return formOf(part).lacksErrorResult ? { ...call, lacksErrorResult: true } : call;
 }
 
 /** See `ToolCall.args`. An item that is not a call has no arguments. */
 export function argumentsOf(item: JsonObject): ToolCall['args'] {
-  return toArguments(CALL_ITEMS.get(item.type)?.argumentsOf(item));
+  return toArguments(isCall(item) ? formOf(item).argumentsOf(item) : undefined);
 }
 
 /** The names of a tool or call. Codex puts the tools of an MCP server into the namespace `mcp__SERVER`. */
 export function namesOf({ type, name, namespace }: JsonObject): string[] {
   const server = /^mcp__(.+?)(?:__)?$/.exec(textOf(namespace))?.[1];
+  // The tool `video_read` makes both kinds of call.
+  if (type === 'video_metadata_call') return ['video_metadata', 'video_read'];
   return namesOfTool(textOf(name) || textOf(type).replace(/_call$|_use_preview$/, ''), server);
 }
 
-export function toResult({ type, call_id, caller }: JsonObject, error: string): JsonObject {
-  return { type: `${textOf(type)}_output`, call_id, caller, ...CALL_ITEMS.get(type)?.toFailure(error) };
+export function toResult(call: JsonObject, error: string): JsonObject {
+  const { type, call_id, caller } = call;
+  return { type: `${textOf(type)}_output`, call_id, caller, ...formOf(call).toFailure(error) };
 }
 
 export function toStored(call: JsonObject): JsonObject {
-  return { ...call, ...CALL_ITEMS.get(call.type)?.blank };
+  return { ...call, ...formOf(call).blank };
 }

@@ -10,10 +10,9 @@ import { ResponseRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'openai/responses',
-  // The second word is the end of "num_requests", the count of web searches.
-  marker: toMarker(/_(?:call["_]|requests": ?[1-9])/),
+  // The second word is the end of "num_requests", the count of web searches. The third finds a call of an unknown type.
+  marker: toMarker(/_(?:call["_]|requests": ?[1-9]|id"(?<="call_id"))/),
   listsCallsAgain: true,
-  offerMarker: 'container_',
   // Codex does not count an SSE comment as activity.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
   namesEvents: true,

@@ -5,7 +5,8 @@ import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/no
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { type Piece, toAnswers } from '../../../tool-calls/restored-answers.ts';
 import type { ToolHistory, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
-import { isCall, toResult, toStored } from './call-items.ts';
+import { isCall } from '../tool-types.ts';
+import { toResult, toStored } from './call-items.ts';
 
 /** The prefix of a notice's item id; the notice's id follows. Some clients send back only this id. */
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
@@ -107,7 +108,8 @@ function inputOf(request: RequestDocument): readonly unknown[] {
   return typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
 }
 
-function isOfAgent({ role = 'assistant', type }: JsonObject): boolean {
+function isOfAgent({ role = 'assistant', type, execution }: JsonObject): boolean {
+  if (type === 'tool_search_output') return execution === 'client';
   return role !== 'assistant' || textOf(type).endsWith('_call_output');
 }
 

@@ -1,7 +1,7 @@
 // Filters the tools that a responses request offers.
 
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { FREEFORM_SCHEMA, type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import {
   namesOfProviderTool,
   namesOfRemoteServer,
@@ -9,8 +9,8 @@ import {
 } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
-import { RUN_BY_CALLER } from '../request.ts';
-import { isHosted, namesOf } from './call-items.ts';
+import { isAgentTool, isHosted, runnerOfTool } from '../tool-types.ts';
+import { namesOf } from './call-items.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const choice = request.get('tool_choice');
@@ -26,11 +26,19 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     const allowed = narrowGroup(choice, 'tools', narrow);
     if (allowed === undefined && choice.mode === 'required') return true;
     request.set('tool_choice', allowed ?? 'none');
-  } else if (isMap(choice)) keeps(offerOf(choice), true);
+  } else if (isMap(choice)) keeps(offerOfChoice(choice, request), true);
   const offered = request.get('tools');
   const isNoneLeft = narrowTools(request, narrow, ['tool_choice']);
   const isSearchLast = request.get('tools') !== offered && fitSearch(request);
   if ((isNoneLeft || isSearchLast) && choice === 'required') return true;
+  narrowInput(request, narrow);
+  return false;
+}
+
+/** Narrows the tools that items of the input add. */
+function narrowInput(request: RequestDocument, narrow: Narrow): void {
+  // Splitting a long history into its items takes time.
+  if (!request.includes('"additional_tools"') && !request.includes('"tool_search_output"')) return;
   const narrowItem = (item: unknown): unknown => {
     if (!isMap(item)) return [item];
     // The result of a search stays even if it is empty, because its call needs it.
@@ -40,7 +48,6 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   };
   const input = request.get('input');
   if (Array.isArray(input)) request.set('input', input.flatMap(narrowItem));
-  return false;
 }
 
 /** The API refuses deferred tools without a search, and its own search without them. See `narrowTools` for the result. */
@@ -57,12 +64,21 @@ function fitSearch(request: RequestDocument): boolean {
   ]);
 }
 
-/** The offer for a tool, or for a `tool_choice` that names one. */
+/** A choice does not say who runs its tool. */
+function offerOfChoice(choice: JsonObject, request: RequestDocument): Offer {
+  const { execution } = mapsOf(request.get('tools')).find(({ type }) => type === choice.type) ?? {};
+  return { ...offerOf({ execution, ...choice }), unknownType: undefined };
+}
+
 function offerOf(tool: JsonObject): Offer {
   const type = textOf(tool.type);
   if (isHosted(tool)) return { names: ['code_execution', type], isRunByProvider: true };
-  if (RUN_BY_CALLER.has(type)) return { names: namesOf(tool), isRunByProvider: false };
-  if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true };
+  const unknownType = runnerOfTool(type) ? undefined : type;
+  if (isAgentTool(tool)) {
+    const schema = type === 'custom' ? FREEFORM_SCHEMA : tool.parameters;
+    return { names: namesOf(tool), isRunByProvider: false, schema, unknownType };
+  }
+  if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true, unknownType };
   const server = textOf(tool.server_label);
   const names = tool.name ? namesOfRemoteTool(tool.name, server) : namesOfRemoteServer(server);
   return { names, isRunByProvider: true };

@@ -4,7 +4,8 @@ import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../.
 import { assign, CallReader, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
 import { type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
-import { isCall, isHosted, toCall } from './call-items.ts';
+import { isCall, isHosted, isUnknownCall } from '../tool-types.ts';
+import { toCall } from './call-items.ts';
 import { repeatedItems } from './same-items.ts';
 
 const ARGUMENTS_EVENT = /^response\.(function_call_arguments|custom_tool_call_input)\./;
@@ -104,6 +105,7 @@ export class ResponseReader extends CallReader {
   }
 
   #take(item: JsonObject, index: unknown, last: readonly JsonObject[]): ToolCall[] {
+    if (isUnknownCall(item)) this.providerCalls?.seeUnknown(textOf(item.type));
     if (isCall(item)) return [this.#close(item, index, last)];
     this.parts.push(item);
     const type = textOf(item.type);

@@ -5,7 +5,7 @@ import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../.
 import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';
 import type { ToolNotice } from '../../../tool-calls/notice.ts';
 import type { Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
-import { isCall } from './call-items.ts';
+import { isCall } from '../tool-types.ts';
 import { NOTICE_ITEM } from './history.ts';
 import { repeatedItems } from './same-items.ts';
 

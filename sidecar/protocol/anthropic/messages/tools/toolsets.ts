@@ -1,0 +1,50 @@
+// Anthropic's toolsets, such as the browser. One entry in `tools` declares a family of actions. A call is named by its
+// action, and has the family in `toolset_name`.
+
+import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
+import type { OfferFilter, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { withoutVersion } from '../tool-types.ts';
+import { TOOLSET_ACTIONS } from './toolset-actions.ts';
+
+/** The family of a toolset with this type; undefined for any other tool. */
+export function familyOf(type: unknown): string | undefined {
+  return /^(.+)_toolset$/.exec(withoutVersion(type))?.[1];
+}
+
+/**
+ * Adds the family to the call of an action. Its arguments get the `action`, as those of the older tool `computer` have
+ * it, so one rule covers both. The actions of a family form a sequence: the SDK, too, skips the rest after a failure.
+ */
+export function toActionCall(call: ToolCall, family: string): ToolCall {
+  const action = textOf(call.part.name);
+  return {
+    ...call,
+    names: namesOf(action, family),
+    args: call.args && { ...call.args, action },
+    sequence: family,
+  };
+}
+
+/** Disables the actions that `keeps` rejects. Returns undefined if none is left. */
+export function narrowActions(
+  toolset: JsonObject,
+  family: string,
+  keeps: OfferFilter,
+): JsonObject | undefined {
+  const actions = TOOLSET_ACTIONS.get(textOf(toolset.type));
+  // The API rejects the name of an action that a version lacks. The calls of such a version are still decided.
+  if (actions === undefined) return toolset;
+  const configs = mapOf(toolset.configs);
+  const enabled = Object.keys(actions).filter((action) => mapOf(configs[action]).enabled ?? actions[action]);
+  const denied = enabled.filter(
+    (action) => !keeps({ names: namesOf(action, family), isRunByProvider: false }, false),
+  );
+  if (denied.length === 0) return toolset;
+  if (denied.length === enabled.length) return undefined;
+  const disabled = denied.map((action) => [action, { ...mapOf(configs[action]), enabled: false }]);
+  return { ...toolset, configs: { ...configs, ...Object.fromEntries(disabled) } };
+}
+
+function namesOf(action: string, family: string): string[] {
+  return [action, family, `${family}.${action}`];
+}

@@ -1,0 +1,11 @@
+// The types of tools and of tool calls in chat completions.
+
+import { type Classifier, toClassifier } from '../../../tool-calls/tool-types.ts';
+
+/** The provider's tools are Groq's. */
+export const runnerOfTool: Classifier = toClassifier({
+  agent: 'function custom',
+  provider: 'browser_search code_interpreter',
+});
+
+export const runnerOfCall: Classifier = toClassifier({ agent: 'function custom' });

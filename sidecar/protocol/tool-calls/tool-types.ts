@@ -1,0 +1,22 @@
+// How each API classifies its types of tools and of response parts. scripts/sdk-tool-types.ts lists the types that the
+// official SDKs declare, and a test fails if one of them is unclassified.
+
+/**
+ * Who runs a tool or a call. `either`: the tool or call says so itself. `none`: it is neither a tool nor a call, such as
+ * text or a result.
+ */
+export type Runner = 'agent' | 'provider' | 'either' | 'none';
+
+/** Returns undefined for a type that Flyball does not know. */
+export type Classifier = (type: unknown) => Runner | undefined;
+
+/**
+ * @example
+ * const runnerOf = toClassifier({ agent: 'function custom', provider: 'web_search' });
+ */
+export function toClassifier(types: Readonly<Partial<Record<Runner, string>>>): Classifier {
+  const runners = new Map<unknown, Runner>();
+  for (const runner of ['agent', 'provider', 'either', 'none'] as const)
+    for (const type of types[runner]?.split(/\s+/) ?? []) runners.set(type, runner);
+  return (type) => runners.get(type);
+}

@@ -1,0 +1,32 @@
+// Every type of tool and call that the official SDKs declare is classified. A new version of an SDK may bring new ones:
+// the author of the update adds them to the tool-types.ts of their API, and runs `make generate`.
+
+import { expect, it } from 'vitest';
+import { readToolsets, SDK_TOOL_TYPES } from '../../../../scripts/sdk-tool-types.ts';
+import { TOOLSET_ACTIONS } from '../../../../sidecar/protocol/anthropic/messages/tools/toolset-actions.ts';
+import { runnerOfItem } from '../../../../sidecar/protocol/openai/responses/tool-types.ts';
+import { toCall } from '../../../../sidecar/protocol/openai/responses/tools/call-items.ts';
+
+it.each(SDK_TOOL_TYPES)('$name are all classified', ({ types, runnerOf }) => {
+  const declared = types();
+  expect(declared.filter((type) => runnerOf(type) === undefined)).toEqual([]);
+  // Otherwise the SDK now declares them in a way that is not recognized.
+  expect(declared.some((type) => runnerOf(type) === 'agent' || runnerOf(type) === 'either')).toBe(true);
+});
+
+it('each item of a response that the agent may run has an error result, unless the API defines none', () => {
+  const items = SDK_TOOL_TYPES.find(({ runnerOf }) => runnerOf === runnerOfItem)?.types() ?? [];
+  const calls = [...new Set(items)].filter(
+    (type) => runnerOfItem(type) === 'agent' || runnerOfItem(type) === 'either',
+  );
+  expect(calls.filter((type) => toCall({ type }, 0).lacksErrorResult)).toEqual(['video_metadata_call']);
+});
+
+it("the actions of the toolsets are those of Anthropic's SDK", () => {
+  const known = [...TOOLSET_ACTIONS].map(([type, actions]) => [type, Object.keys(actions)]);
+  expect(known).toEqual([...readToolsets()]);
+  expect(TOOLSET_ACTIONS.get('browser_toolset_20260801')).toMatchObject({
+    navigate: true,
+    javascript_exec: false,
+  });
+});

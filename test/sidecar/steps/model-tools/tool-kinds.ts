@@ -1,0 +1,44 @@
+// A sidecar with one tool rule in front of a scripted provider, and the responses that its tests script.
+
+import type { LogFields } from '../../../../lib/runtime/log.ts';
+import { SILENT } from '../../../silent-log.ts';
+import { policyOf } from '../../governed.ts';
+import { ask, type Form, startScripted } from './forms.ts';
+
+const SLOTS = '{name: slots, unit: Concurrency, max: 9}';
+
+/** A limit of one call of this tool. */
+export function onlyOne(tool: string): string {
+  return `{name: one, match: {tools: [${tool}]}, unit: ToolCalls, budget: {limit: 1, period: Total}}`;
+}
+
+/** `fields` are lines of the policy's spec. */
+export async function startWith(fields: readonly string[], limit = SLOTS) {
+  const warnings: (LogFields & { readonly message: string })[] = [];
+  const log = {
+    ...SILENT,
+    warn: (message: string, more?: LogFields) => void warnings.push({ message, ...more }),
+  };
+  const governed = await startScripted(policyOf([limit], fields.map((field) => `  ${field}\n`).join('')), {
+    log,
+  });
+  /** One request of the agent, for which the provider must be called once for each of the `responses`. */
+  const exchange = async (form: Form, request: object, ...responses: object[]) => {
+    const [text, ...sent] = await Promise.all([
+      ask(governed, form, request),
+      ...responses.map((response) => governed.answer(response)),
+    ]);
+    return { text, sent };
+  };
+  return { ...governed, warnings, exchange };
+}
+
+/** A plain response of Anthropic. */
+export function toMessage(...content: object[]): object {
+  return { id: 'msg_1', type: 'message', role: 'assistant', content, stop_reason: 'tool_use' };
+}
+
+/** A plain response of the responses API. */
+export function toResponse(...output: object[]): object {
+  return { id: 'resp_1', status: 'completed', output };
+}
