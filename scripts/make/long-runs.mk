@@ -48,7 +48,7 @@ faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd
 soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
 	@$(NODE) bench/soak/main.ts
 
-# CLIENT='Codex' runs only that client. TABLE=limits, tools, capture or differences runs only that table.
+# CLIENT='Codex' runs only that client. TABLE=limits, tools, capture, offers or differences runs only that table.
 .PHONY: clients
 clients: build $(addprefix .cache/,clients/.installed clients/go-agent clients/java/Agent.class toolchains/.installed) ## run real agents (Claude Code, Codex, OpenClaw, ...) alone and under limits and tool rules, on loopback only; 6 GB, needs Linux, Go and Maven
 	rm -rf .cache/clients/agents && cp -r test/real-agents/agents .cache/clients

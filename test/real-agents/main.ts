@@ -1,5 +1,5 @@
 // `make clients`: real packages under `flyball run`. Writes what was seen into the four results.json, for docs/reference/errors.md. CLIENT runs
-// those whose names begin so, TABLE (limits, tools, capture, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
+// those whose names begin so, TABLE (limits, tools, capture, offers, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -17,6 +17,7 @@ import { type Outcome, tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
 import { COMPARED_PROGRAMS } from './differential/programs.ts';
 import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
+import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
@@ -54,11 +55,11 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
 }
 const names = [...PACKAGES, ...TOOL_PACKAGES, ...COMPARED_PROGRAMS].map(({ name }) => name).concat(GUIDE);
 if (
-  !['', 'limits', 'tools', 'capture', 'differences'].includes(TABLE) ||
+  !['', 'limits', 'tools', 'capture', 'offers', 'differences'].includes(TABLE) ||
   !names.some((name) => name.startsWith(CLIENT))
 ) {
   console.error(
-    `TABLE takes limits, tools, capture or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
+    `TABLE takes limits, tools, capture, offers or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
   );
   process.exit(2);
 }
@@ -84,6 +85,15 @@ if ('capture'.startsWith(TABLE)) {
     report(await tryCaptured(client, situation, PROGRAMS)),
   );
   if (GUIDE.startsWith(CLIENT)) console.log(`${GUIDE}: ${report(await followGuide(PROGRAMS))}`);
+}
+if ('offers'.startsWith(TABLE)) {
+  for (const client of [...CAPTURED_PACKAGES, ...TOOL_PACKAGES].filter(({ name }) =>
+    name.startsWith(CLIENT),
+  )) {
+    const failures = await recordOffers(client, PROGRAMS);
+    console.log(`${client.name} ${client.version}, offers: ${failures.length > 0 ? 'FAILED' : 'recorded'}`);
+    report({ cell: undefined, failures, text: failures.join('\n') });
+  }
 }
 if ('differences'.startsWith(TABLE)) {
   await fillRows('differential/results.json', COMPARED_PROGRAMS, async (program) => {

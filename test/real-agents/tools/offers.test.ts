@@ -1,0 +1,51 @@
+// `restrictedActions` against the tools that real agents offer. `make clients TABLE=offers` records them.
+
+import { expect, it } from 'vitest';
+import { actionsOfParameters } from '../../../core/action/parameter-actions.ts';
+import { findActionParameters } from '../../../core/action/tool-schema.ts';
+import { isRecognizedByName } from '../../../core/policy/restriction.ts';
+import { expectGolden } from '../../golden-file.ts';
+import { CAPTURED_PACKAGES, TOOL_PACKAGES } from '../packages.ts';
+import { readRecordedTools } from './offers.ts';
+
+const TOOLS = readRecordedTools().map((tool) => ({
+  ...tool,
+  isNamed: isRecognizedByName(tool.names),
+  parameters: findActionParameters(tool.names[0] ?? '', tool.schema),
+}));
+const RECOGNIZED = TOOLS.filter(({ isNamed, parameters }) => isNamed || parameters.length > 0);
+
+it('every agent that can delete a file offers a tool that is recognized', () => {
+  const agents = [...CAPTURED_PACKAGES.filter(({ removals }) => removals.length > 0), ...TOOL_PACKAGES];
+  const covered = new Set(RECOGNIZED.flatMap(({ clients }) => clients));
+  expect(agents.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
+});
+
+it('no other tool is recognized than those that were reviewed', () => {
+  const lines = RECOGNIZED.flatMap(({ names, clients, isNamed, parameters }) => {
+    const ways = [
+      ...(isNamed ? ['its name'] : []),
+      ...parameters.map(({ name, kind }) => `${name} (${kind})`),
+    ];
+    return clients.map(
+      (client) => `${client.replace(/ \(.*/, '')}: ${names.at(-1)}, by ${ways.join(', ')}\n`,
+    );
+  });
+  expectGolden(import.meta.url, 'recognized-tools.txt', [...new Set(lines)].sort().join(''));
+});
+
+it.each([
+  ['Bash', { command: 'rm a' }],
+  ['bash', { command: 'rm a' }],
+  ['exec_command', { cmd: 'rm a' }],
+  ['run_shell_command', { command: 'rm a' }],
+  ['run_commands', { commands: ['ls', 'rm a'] }],
+  ['terminal', { command: 'rm a' }],
+  ['patch', { mode: 'patch', patch: '*** Begin Patch\n*** Delete File: a\n*** End Patch' }],
+  ['skill_manage', { action: 'remove_file', name: 's', file_path: 'a' }],
+])('a deletion by %s is found under any other name too', (name, args) => {
+  const found = TOOLS.filter(({ names }) => names[0] === name).map(({ schema }) =>
+    actionsOfParameters(findActionParameters('renamed', schema), args).includes('DeleteFiles'),
+  );
+  expect(new Set(found)).toEqual(new Set([true]));
+});

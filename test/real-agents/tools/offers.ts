@@ -1,0 +1,143 @@
+// Records the tools that real agents offer to their models in offers.jsonl, a line for each tool. The lines have the
+// shapes of the parameters, and none of the agents' descriptions. offers.test.ts checks `restrictedActions` against them.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { findActionParameters } from '../../../core/action/tool-schema.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { tools as messages } from '../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
+import { tools as converse } from '../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
+import { tools as gemini } from '../../../sidecar/protocol/gemini/generate/tools/dialect.ts';
+import { isMap, mapOf, parseJson } from '../../../sidecar/protocol/json/json.ts';
+import { tools as chat } from '../../../sidecar/protocol/openai/chat/tools/dialect.ts';
+import { tools as responses } from '../../../sidecar/protocol/openai/responses/tools/dialect.ts';
+import { RequestDocument } from '../../../sidecar/protocol/tool-calls/request-document.ts';
+import type { Offer, ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import { createFolder } from '../../folder.ts';
+import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
+import { startWorld } from '../capture/trial.ts';
+import type { CapturedPackage, ToolPackage } from '../packages.ts';
+import { createHome, runInHome } from '../run-client.ts';
+
+/** A tool that the agent runs, and the clients that offer it in this shape. */
+export type RecordedTool = {
+  readonly names: readonly string[];
+  readonly clients: readonly string[];
+  readonly schema?: unknown;
+};
+
+const FILE = new URL('offers.jsonl', import.meta.url);
+
+const DIALECTS: readonly (readonly [RegExp, ToolDialect])[] = [
+  [/\/messages\b/, messages],
+  [/\/responses\b/, responses],
+  [/\/chat\b/, chat],
+  [/enerateContent\b/, gemini],
+  [/\/converse\b/, converse],
+];
+
+type SentRequest = { readonly url: string; readonly body: Buffer };
+
+export function readRecordedTools(): RecordedTool[] {
+  return readFileSync(FILE, 'utf8')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+}
+
+/** Replaces the lines of one client, and returns what is wrong. Must run in the namespace of test/cli/capture/namespace.ts. */
+export async function recordOffers(client: CapturedPackage | ToolPackage, path: string): Promise<string[]> {
+  const requests = await ('removals' in client ? runCaptured(client, path) : runAtMock(client, path));
+  const offers = requests.flatMap(offersOf);
+  const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
+  save(client.name, own);
+  const dependsOnProse = ({ names: [name = ''], schema }: Offer): boolean =>
+    !isDeepStrictEqual(findActionParameters(name, schema), findActionParameters(name, toShape(schema)));
+  return [
+    ...offers.flatMap(({ unknownType }) => (unknownType ? [`unknown type ${unknownType}`] : [])),
+    ...own.filter(dependsOnProse).map(({ names }) => `the descriptions change how ${names[0]} is recognized`),
+  ];
+}
+
+async function runCaptured(
+  { command, files, env = {} }: CapturedPackage,
+  path: string,
+): Promise<SentRequest[]> {
+  const { surroundings, internet, ollama, close } = await startWorld([], path);
+  const home = createFolder({ ...files });
+  try {
+    await runInHome(command, home, { ...surroundings, env });
+    return [...internet.requests, ...ollama.requests, ...sentOver(internet.sockets)];
+  } finally {
+    home.remove();
+    await close();
+  }
+}
+
+async function runAtMock({ command }: ToolPackage, path: string): Promise<SentRequest[]> {
+  const requests: SentRequest[] = [];
+  const sockets = new MockSockets();
+  const provider = await createProvider({
+    onUpgrade: sockets.onUpgrade,
+    behaviour: ({ url, body }) => {
+      requests.push({ url, body });
+      return {};
+    },
+  });
+  const home = createHome('', provider);
+  try {
+    await runInHome(command, home, { provider, path });
+    return [...requests, ...sentOver(sockets)];
+  } finally {
+    home.remove();
+    await provider.close();
+  }
+}
+
+function sentOver({ received }: MockSockets): SentRequest[] {
+  return received.map((message) => ({ url: '/responses', body: Buffer.from(message) }));
+}
+
+function offersOf({ url, body }: SentRequest): Offer[] {
+  const offers: Offer[] = [];
+  const dialect = DIALECTS.find(([pattern]) => pattern.test(url))?.[1];
+  if (isMap(parseJson(body)))
+    dialect?.filterOffers(new RequestDocument(body), (offer) => offers.push(offer) > 0);
+  return offers;
+}
+
+/** A schema without its descriptions, defaults and bounds. */
+function toShape(schema: unknown): unknown {
+  if (Array.isArray(schema)) return schema.map(toShape);
+  if (!isMap(schema)) return undefined;
+  const toShapes = (named: unknown) =>
+    named && Object.fromEntries(Object.entries(mapOf(named)).map(([name, each]) => [name, toShape(each)]));
+  return {
+    type: schema.type,
+    enum: schema.enum,
+    const: schema.const,
+    $ref: schema.$ref,
+    $defs: toShapes(schema.$defs),
+    properties: toShapes(schema.properties),
+    ...Object.fromEntries(
+      ['items', 'anyOf', 'oneOf', 'allOf'].map((field) => [field, toShape(schema[field])]),
+    ),
+  };
+}
+
+function save(client: string, offers: readonly Offer[]): void {
+  const all: RecordedTool[] = [
+    ...readRecordedTools().map((tool) => ({
+      ...tool,
+      clients: tool.clients.filter((name) => name !== client),
+    })),
+    ...offers.map(({ names, schema }) => ({ names, clients: [client], schema: toShape(schema) })),
+  ];
+  const lines = [
+    ...Map.groupBy(all, ({ names, schema }) => JSON.stringify([names, schema])).values(),
+  ].flatMap((same) => {
+    const clients = [...new Set(same.flatMap((tool) => tool.clients))].sort();
+    return clients.length === 0 ? [] : [`${JSON.stringify({ ...same[0], clients })}\n`];
+  });
+  writeFileSync(FILE, lines.sort().join(''));
+}
