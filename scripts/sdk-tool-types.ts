@@ -7,6 +7,7 @@ import * as gemini from '../sidecar/protocol/gemini/generate/tools/tool-types.ts
 import * as chat from '../sidecar/protocol/openai/chat/tools/tool-types.ts';
 import * as responses from '../sidecar/protocol/openai/responses/tool-types.ts';
 import type { Classifier } from '../sidecar/protocol/tool-calls/tool-types.ts';
+import * as aiSdk from '../sidecar/protocol/vercel/language-model/tools/tool-types.ts';
 
 /** The types that an SDK declares in one place of an API, and the classifier that must know them. */
 export type DeclaredTypes = {
@@ -126,6 +127,22 @@ export const SDK_TOOL_TYPES: readonly DeclaredTypes[] = [
     name: 'Bedrock converse: content blocks',
     runnerOf: converse.runnerOfBlock,
     types: () => [...bedrockFieldsOf('ContentBlock'), ...bedrockFieldsOf('ContentBlockStart')],
+  },
+  {
+    name: 'AI SDK: provider-defined tools',
+    runnerOf: aiSdk.runnerOfTool,
+    types: () =>
+      ['anthropic', 'openai', 'gateway'].flatMap(
+        (maker) =>
+          read(`@ai-sdk/${maker}/dist/index.js`).match(new RegExp(`(?<=id: ")${maker}\\.\\w+`, 'g')) ?? [],
+      ),
+  },
+  {
+    name: 'AI SDK: parts',
+    runnerOf: aiSdk.runnerOfPart,
+    types: () =>
+      read('@ai-sdk/provider/dist/index.d.ts').match(/(?<=type: ['"])tool-(?!approval-response)[\w-]+/g) ??
+      [],
   },
 ];
 

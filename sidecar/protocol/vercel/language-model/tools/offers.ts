@@ -6,10 +6,10 @@ import { narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
+import { kindOf, runnerOfTool } from './tool-types.ts';
 
-/** The provider-defined tools that the agent runs. Any other may run at the provider, where no call can be withheld. */
-const RUN_BY_AGENT =
-  /^(?:bash|text_editor|computer|browser|memory|local_shell|shell|apply_patch|custom)(?:_|$)/;
+/** A provider-defined tool has no schema in the request. */
+const BASH_SCHEMA = { properties: { command: { type: 'string' } } };
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const choice = mapOf(request.get('toolChoice'));
@@ -19,11 +19,17 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 }
 
 /** A provider-defined tool has an id such as `openai.web_search`, and whatever name the agent gave it. */
-function toOffer({ type, id, name, args }: JsonObject): Offer {
-  const kind = textOf(id).replace(/^[^.]*\./, '');
-  if (type === 'function' || RUN_BY_AGENT.test(kind))
-    return { names: namesOfTool(textOf(name)), isRunByProvider: false };
+function toOffer({ type, id, name, args, inputSchema }: JsonObject): Offer {
+  const ownNames = namesOfTool(textOf(name));
+  if (type === 'function') return { names: ownNames, isRunByProvider: false, schema: inputSchema };
+  const [kind, runner] = [kindOf(id), runnerOfTool(id)];
+  if (runner === 'agent' || runner === 'either')
+    return { names: ownNames, isRunByProvider: false, schema: kind === 'bash' ? BASH_SCHEMA : undefined };
   const names =
     kind === 'mcp' ? namesOfRemoteServer(textOf(mapOf(args).serverLabel)) : namesOfProviderTool(kind);
-  return { names: [...new Set([...names, textOf(name)])], isRunByProvider: true };
+  return {
+    names: [...new Set([...names, ...ownNames])],
+    isRunByProvider: true,
+    unknownType: runner === undefined ? textOf(id ?? type) : undefined,
+  };
 }

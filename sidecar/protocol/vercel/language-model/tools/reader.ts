@@ -5,6 +5,7 @@ import { type JsonObject, mapOf, mapsOf, textOf, toArguments } from '../../../js
 import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { runnerOfPart } from './tool-types.ts';
 
 const TEXT_EVENT = /^(text|reasoning)-(?:start|delta|end)$/;
 
@@ -32,6 +33,8 @@ export class PartReader extends CallReader {
   #readPart(part: JsonObject): ToolCall[] {
     const { type } = part;
     const [, textType] = TEXT_EVENT.exec(textOf(type)) ?? [];
+    if (textOf(type).startsWith('tool-') && runnerOfPart(type) === undefined)
+      this.providerCalls?.seeUnknown(textOf(type));
     if (type === 'tool-call') return this.#readCall(part);
     if (textType !== undefined) this.#addText(textType, part);
     else if (type === 'tool-input-start' && !part.providerExecuted)

@@ -1,6 +1,6 @@
 // The AI SDK's own protocol, at Vercel's AI Gateway. The SDK assembles the messages.
 
-import { createGateway, generateText, jsonSchema, streamText, tool } from 'ai';
+import { createGateway, generateText, jsonSchema, streamText, type ToolSet, tool } from 'ai';
 import { type Fields, fieldsOf, listOf, stringOf } from '../../../../../examples/provider/fields.ts';
 import {
   type ApiRow,
@@ -18,7 +18,7 @@ const USAGE = { inputTokens: { total: 9 }, outputTokens: { total: 9 } };
 
 const tools = Object.fromEntries(
   TOOLS.map((name) => [name, tool({ inputSchema: jsonSchema({ type: 'object' }) })]),
-);
+) as ToolSet;
 
 export const vercel: ApiRow = {
   name: "Vercel's AI Gateway",
