@@ -46,6 +46,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Warning")].reason
       schema:
         openAPIV3Schema:
           type: object
@@ -926,7 +929,8 @@ spec:
                       description: The use of its fullest key. For a rate, the percentage of its burst.
                 conditions:
                   type: array
-                  description: Accepted, Published, Enforced, and Ready, which summarizes the other three.
+                  description: Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches
+                    nothing or an entry has expired.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

@@ -120,6 +120,7 @@ const TOGETHER: Readonly<Record<string, string>> = {
   'sidecar-outdated': 'pod/unpulled in agents',
   'policy-not-accepted': 'ratelimitpolicy agents/zone',
   'policy-selects-nothing': 'ratelimitpolicy agents/letter',
+  'policy-part-without-effect': 'ratelimitpolicy agents/model',
   'limit-per-caller-only': 'ratelimitpolicy agents/users',
   'tools-not-covered': 'ratelimitpolicy agents/users',
 };
@@ -180,6 +181,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
       doctor.fix('field-dropped', { placeholders: { FILE } }),
       doctor.fix('policy-not-accepted', { edit: 's|timeZone: Mars/Olympus|timeZone: UTC|' }),
       doctor.fix('policy-selects-nothing', { at: 'agents/letter' }),
+      doctor.fix('policy-part-without-effect', { at: 'agents/model', edit: 's|gtp-4o|gpt-4o|' }),
       doctor.fix('tools-not-covered', { at: 'agents/users', edit: 's|^spec:$|&\\n  governAgentTools: All|' }),
     ]);
     await flyball.kubectl('delete', 'crd', 'clusterratelimitpolicies.flyball.dev');

@@ -60,6 +60,21 @@ const idle: Check = {
       }),
 };
 
+const unmatched: Check = {
+  name: 'policy-part-without-effect',
+  title: 'A model, agent or label in a policy matches nothing, or an override or a stop has expired.',
+  severity: 'risk',
+  // The operator also knows the names in the usage history, so its status is the one source.
+  find: ({ policies }) =>
+    policies.flatMap((resource) => {
+      const { status, message, observedGeneration } = conditionOf(mapOf(resource.status), 'Warning');
+      if (status !== 'True' || observedGeneration !== mapOf(resource.metadata).generation) return [];
+      return String(message)
+        .split('; ')
+        .map((problem) => ({ where: whereOf(resource), problem, fix: `kubectl edit ${wordsOf(resource)}` }));
+    }),
+};
+
 const partitioned: Check = {
   name: 'limit-per-caller-only',
   title:
@@ -116,7 +131,14 @@ const unconfirmed: Check = {
   },
 };
 
-export const POLICY_CHECKS: readonly Check[] = [notAccepted, idle, partitioned, uncoveredTools, unconfirmed];
+export const POLICY_CHECKS: readonly Check[] = [
+  notAccepted,
+  idle,
+  unmatched,
+  partitioned,
+  uncoveredTools,
+  unconfirmed,
+];
 
 /** The API server's time of the newest heartbeat of a node, because this machine's clock may be wrong. */
 function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {

@@ -40,7 +40,8 @@ export const check: Command<typeof TABLE> = {
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
     'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
     'because a limit that is accepted and ignored is worse than none. For each valid rate it says the most\n' +
-    'that it allows in one window. The PATH - is standard input.',
+    'that it allows in one window. It warns about expired overrides, and about models, agents and labels that seem\n' +
+    'misspelled. The PATH - is standard input.',
   examples: [
     ['flyball check policies/', 'all files of a directory'],
     ['flyball check policy.yaml && git push', 'exit code 1 when there is a problem'],
@@ -55,7 +56,7 @@ export const check: Command<typeof TABLE> = {
     }
     const results: ReturnType<typeof toJson>[] = [];
     for (const source of sources) {
-      const load = await readPolicyFiles(source);
+      const load = await withNameWarnings(await readPolicyFiles(source), terminal.env);
       const names = source === '-' ? [STANDARD_INPUT] : [source].flat();
       results.push(toJson(names, load));
       if (!settings.json) terminal.out(describe(names.join(', '), load, outStyle(terminal)));
@@ -65,6 +66,13 @@ export const check: Command<typeof TABLE> = {
     return valid ? EXIT.ok : EXIT.problems;
   },
 };
+
+/** Loads its code lazily, because sidecars import this file and need no list of all models. */
+async function withNameWarnings(load: PolicyLoad, env: NodeJS.ProcessEnv): Promise<PolicyLoad> {
+  if (load.kind === 'broken') return load;
+  const { warnAboutPolicies } = await import('./name-warnings.ts');
+  return { ...load, warnings: [...load.warnings, ...(await warnAboutPolicies(load.policies, env))] };
+}
 
 function toJson(paths: readonly string[], load: PolicyLoad) {
   const policies = load.kind === 'loaded' ? load.policies : [];

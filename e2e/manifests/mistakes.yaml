@@ -88,6 +88,12 @@ spec:
 ---
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
+metadata: {name: model, namespace: agents}
+spec:
+  limits: [{name: calls, match: {models: [gtp-4o]}, unit: Requests, rates: [{limit: 10, window: 1m}]}]
+---
+apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
 metadata: {name: bare, namespace: bare}
 spec:
   selector: {matchLabels: {app: bare}}

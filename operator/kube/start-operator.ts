@@ -37,6 +37,7 @@ import { PodIdentities } from './pods/pod-identity.ts';
 import { ClusterPolicies } from './policies/cluster-policies.ts';
 import { Deletions } from './policies/deletions.ts';
 import { checkRights } from './rights.ts';
+import { PolicyWarnings } from './status/policy-warnings.ts';
 import { startStatus } from './status/start-status.ts';
 import { observeUnreadyPolicies } from './status/unready-policies.ts';
 import { recordWriteOff } from './status/write-off-event.ts';
@@ -107,8 +108,9 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const metrics = createInstruments(OPERATOR_METRICS, telemetry);
   await exportOwnMetrics(parts, telemetry, foundation);
   const adminRequests = openAdminRequests(watch, foundation);
+  const warnings = new PolicyWarnings(watch, clock);
   // The webhooks start first: a replica must not become ready before it serves them.
-  const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
+  const known = { certificates, owner, access, watch, policies, warnings, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates, adminRequests });
   const page = toPage(settings, { ...foundation, store, certificates, watch });
   await endStartProbes();
@@ -131,10 +133,11 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
   adminRequests.admin = replica.admin;
+  warnings.history = replica.admin;
   observePolicies(metrics, policies);
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
-  startStatus({ client, clock, log, events, policies, watch, store, replica }, lifecycle);
+  startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
   return replica.address;
 }
 

@@ -24,6 +24,8 @@ const COLUMNS = [
   { name: 'Fullest', type: 'string', jsonPath: '.status.fullestLimit.name' },
   { name: 'Used%', type: 'integer', jsonPath: '.status.fullestLimit.usedPercent' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
+  // Last, because it is usually empty.
+  { name: 'Warning', type: 'string', jsonPath: '.status.conditions[?(@.type=="Warning")].reason' },
 ];
 
 const whole = (description: string): Schema => ({
@@ -66,7 +68,8 @@ const STATUS: Schema = {
     },
     conditions: {
       type: 'array',
-      description: 'Accepted, Published, Enforced, and Ready, which summarizes the other three.',
+      description:
+        'Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches nothing or an entry has expired.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {

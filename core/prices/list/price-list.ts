@@ -124,6 +124,12 @@ export class PriceList {
     );
   }
 
+  /** The names of all sellers' models, those of `names` first. This parses every list. */
+  allNames(): readonly string[] {
+    const ids = [...this.#data.ids, ...Object.keys(OVERLAYS)];
+    return [...new Set([...this.names(), ...ids.flatMap((id) => this.#list(id).names)])];
+  }
+
   #listsOf(seller: string): readonly List[] {
     const own = (SELLER_LISTS.get(seller) ?? [seller]).map((id) => this.#list(id));
     const fromCatalog = GOVERNED_CATALOG.some(({ name }) => name === seller)

@@ -51,6 +51,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Warning")].reason
       schema:
         openAPIV3Schema:
           type: object
@@ -931,7 +934,8 @@ spec:
                       description: The use of its fullest key. For a rate, the percentage of its burst.
                 conditions:
                   type: array
-                  description: Accepted, Published, Enforced, and Ready, which summarizes the other three.
+                  description: Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches
+                    nothing or an entry has expired.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -1027,6 +1031,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Warning")].reason
       schema:
         openAPIV3Schema:
           type: object
@@ -1961,7 +1968,8 @@ spec:
                       description: The use of its fullest key. For a rate, the percentage of its burst.
                 conditions:
                   type: array
-                  description: Accepted, Published, Enforced, and Ready, which summarizes the other three.
+                  description: Accepted, Published, Enforced, and Ready, which summarizes those three. Warning exists while a name matches
+                    nothing or an entry has expired.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

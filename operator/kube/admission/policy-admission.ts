@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../../core/policy/description.ts';
-import type { ParsedPolicy } from '../../../core/policy/policy.ts';
+import type { ParsedPolicy, Policy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -35,6 +35,8 @@ export type PolicyAdmissionOptions = {
   exists(id: string): boolean;
   /** As `Certificates.secrets`. */
   secrets(): readonly string[];
+  /** The warnings that depend on the cluster and the time. Never rejects. */
+  warningsOf(policy: Policy): Promise<readonly string[]>;
 };
 
 export class PolicyAdmission {
@@ -68,7 +70,8 @@ export class PolicyAdmission {
     const [secret = ''] = this.#options.secrets();
     const generation = Number(mapOf(oldObject?.metadata).generation ?? 0) + 1;
     const changedBy = toChangedBy(by, { id: identify(object), generation }, secret);
-    return { patch: stamp(object, changedBy), warnings: shorten(parsed.warnings) };
+    const warnings = [...(await this.#options.warningsOf(parsed.policy)), ...parsed.warnings];
+    return { patch: stamp(object, changedBy), warnings: shorten(warnings) };
   }
 
   async #noteDeletion(policy: Resource, by: string): Promise<void> {

@@ -29,6 +29,7 @@ import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { PodAccess } from '../pods/pod-access.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import type { Deletions } from '../policies/deletions.ts';
+import type { PolicyWarnings } from '../status/policy-warnings.ts';
 import { AdmissionServer } from './admission-server.ts';
 import { PodAdmission } from './pod-admission.ts';
 import { PolicyAdmission } from './policy-admission.ts';
@@ -48,6 +49,7 @@ export type WebhookParts = {
   readonly access: PodAccess;
   readonly watch: ClusterWatch;
   readonly policies: ClusterPolicies;
+  readonly warnings: Pick<PolicyWarnings, 'findAtAdmission'>;
   readonly deletions: Deletions;
   readonly events: Events;
   readonly metrics: OperatorMetrics;
@@ -87,7 +89,14 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
     boundsOf: (namespace) => bounds.boundsOf(namespace),
   });
   const exists = (id: string): boolean => policies.resources.some((policy) => policy.id === id);
-  const changes = new PolicyAdmission({ deletions, clock, log, exists, secrets: () => certificates.secrets });
+  const changes = new PolicyAdmission({
+    deletions,
+    clock,
+    log,
+    exists,
+    secrets: () => certificates.secrets,
+    warningsOf: (policy) => parts.warnings.findAtAdmission(policy),
+  });
   const server = new AdmissionServer({
     certificate: certificates.own,
     clock,

@@ -8,8 +8,8 @@ import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
 import { readPodRole } from './pod-role.ts';
 
-/** `owner` is TYPE/NAME. */
-export type PodWorkload = { readonly agent: string; readonly owner: string };
+/** `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
+export type PodWorkload = { readonly agent: string; readonly owner: string; readonly alias?: string };
 
 /** Undefined unless the pod has a sidecar, asks for one, or has a variable of a model provider. */
 export function readWorkload(resource: Resource): PodWorkload | undefined {
@@ -18,9 +18,9 @@ export function readWorkload(resource: Resource): PodWorkload | undefined {
   if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(resource)))
     return undefined;
   // A sidecar keeps the name that it was given, under whichever naming.
-  const given = sidecar && namedVariables(sidecar).FLYBALL_AGENT;
+  const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;
-  return { agent, owner: workloadOf(pod) };
+  return { agent, owner: workloadOf(pod), ...(alias !== undefined && { alias }) };
 }
 
 /** The workload that owns a pod, as kubectl names it: TYPE/NAME. */

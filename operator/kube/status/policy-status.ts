@@ -12,6 +12,7 @@ import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { isAgent, type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
+import type { FoundWarnings } from './policy-warnings.ts';
 import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
 
 /** A pod that runs. */
@@ -33,6 +34,7 @@ export type ClusterView = SelectablePods<RunningPod> & {
   readonly ownerless: ReadonlySet<number>;
   /** The revision since which this policy text is active; undefined if it is not active. */
   revisionOf(text: string): number | undefined;
+  warningsOf(policy: Policy): FoundWarnings;
 };
 
 type Verdict = {
@@ -81,7 +83,9 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
     Published: toPublished(resource, revision),
     Enforced: toEnforced(resource, revision, { ...selection, late }, view),
   };
-  const conditions = Object.entries({ ...verdicts, Ready: toReady(verdicts) }).map(([type, verdict]) => ({
+  const warning = parsed.kind === 'valid' ? toWarning(view.warningsOf(parsed.policy)) : undefined;
+  const all = { ...verdicts, Ready: toReady(verdicts), ...(warning && { Warning: warning }) };
+  const conditions = Object.entries(all).map(([type, verdict]) => ({
     type,
     ...verdict,
     message: toPrintable(verdict.message, MAX_MESSAGE),
@@ -123,6 +127,13 @@ function toAccepted({ parsed }: PolicyResource): Verdict {
     reason: isExpression ? 'InvalidExpression' : 'InvalidSpec',
     message: `${parsed.problems.map(describeProblem).join('; ')}. What was active before stays so`,
   };
+}
+
+/** The condition `Warning`, which exists only while a part of the policy has no effect. It does not affect `Ready`. */
+function toWarning({ names, expired }: FoundWarnings): Verdict | undefined {
+  if (names.length + expired.length === 0) return undefined;
+  const reason = names.length > 0 ? 'UnmatchedName' : 'Expired';
+  return { status: 'True', reason, message: [...names, ...expired].join('; ') };
 }
 
 function toPublished({ parsed }: PolicyResource, revision: number | undefined): Verdict {

@@ -16,6 +16,7 @@ import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import { ROUND_MS } from './confirmation.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
+import type { PolicyWarnings } from './policy-warnings.ts';
 import { SidecarLabels } from './sidecar-labels.ts';
 import { StatusConfirmer } from './status-confirmer.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
@@ -57,6 +58,7 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
 type ClusterViewerOptions = {
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'isWatching' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
+  readonly warnings: Pick<PolicyWarnings, 'find' | 'version'>;
   readonly store: Pick<Store, 'watch'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
@@ -82,7 +84,7 @@ export class ClusterViewer {
    * The same object while nothing has changed. Undefined if this replica is not the publisher, or is not synced yet.
    */
   get view(): ClusterView | undefined {
-    const { policies, watch, state } = this.#options;
+    const { policies, watch, warnings, state } = this.#options;
     const { isPublisher, registry, ...ownerships } = state();
     const ownerless = this.#ownerless.find(ownerships);
     const isKnown = policies.isSynced && watch.isSynced;
@@ -91,6 +93,7 @@ export class ClusterViewer {
     const version = [
       policies.version,
       watch.version,
+      warnings.version,
       this.#register.revision,
       this.#revisions.newest,
       ...ownerless,
@@ -111,7 +114,7 @@ export class ClusterViewer {
   }
 
   #build(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
-    const { policies, watch } = this.#options;
+    const { policies, watch, warnings } = this.#options;
     const enforced = new Map<string, number>();
     const sidecars = toSidecars(register);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
@@ -138,6 +141,7 @@ export class ClusterViewer {
       namespaceLabels: watch.namespaceLabels,
       ownerless,
       revisionOf: (text) => this.#revisions.of(text),
+      warningsOf: (policy) => warnings.find(policy),
     };
   }
 }

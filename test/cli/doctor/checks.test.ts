@@ -323,6 +323,20 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /\{"apps":null,"app":"review"\}/,
   ],
   [
+    'policy-part-without-effect',
+    policies({
+      ...policyOf('review', { selector: SELECTOR }),
+      metadata: { name: 'review', namespace: 'agents', generation: 2 },
+      status: {
+        lastConfirmedTime: new Date(NOW_MS).toISOString(),
+        conditions: [
+          { type: 'Warning', status: 'True', observedGeneration: 2, message: 'spec.a has "boat"' },
+        ],
+      },
+    }),
+    /agents\/review: spec\.a has "boat".*kubectl edit/,
+  ],
+  [
     'limit-per-caller-only',
     policies(policyOf('review', { selector: SELECTOR, limits: [limitOf('calls', 600, { per: ['user'] })] })),
     /N users or sessions/,

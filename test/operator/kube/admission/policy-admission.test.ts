@@ -37,6 +37,8 @@ const admit = (request: Partial<AdmissionRequest>, store: Pick<Deletions, 'note'
     log: SILENT,
     exists: (id) => id === ID,
     secrets: () => ['new', 'old'],
+    warningsOf: async ({ limits }) =>
+      limits.flatMap(({ match }) => match.agents ?? []).map((name) => `no ${name}`),
   }).admit({
     uid: '1',
     operation: 'UPDATE',
@@ -188,4 +190,9 @@ describe('who deleted a policy', () => {
     const note = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
     expect(await admit(request, { note })).toEqual({});
   });
+});
+
+it('accepts a policy whose names match nothing in the cluster, with a warning for each', async () => {
+  const object = { ...policy(1), spec: specOf({ limit: 1, window: '1m' }, { match: { agents: ['boat'] } }) };
+  expect(await admit({ object })).toEqual({ patch: expect.anything(), warnings: ['no boat'] });
 });

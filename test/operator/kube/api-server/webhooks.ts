@@ -58,6 +58,7 @@ export async function startWebhook(server: ApiServer): Promise<AdmissionServer> 
     log: SILENT,
     exists: () => false,
     secrets: () => ['secret'],
+    warningsOf: () => Promise.resolve([]),
   });
   const webhook = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: HOUR_MS }, clock.wallMs()),

@@ -53,6 +53,7 @@ function statusOf(policy: PolicyResource, pods: readonly Resource[], wish?: stri
   const view = {
     policies: [],
     ownerless: new Set<number>(),
+    warningsOf: () => ({ names: [], expired: [] }),
     revisionOf: () => 7,
     namespaceLabels: new Map(namespaces),
     pods: byNamespace(pods.map((each) => ({ ...readAgentPod(each), enforced: 7 }))),

@@ -28,6 +28,7 @@ const viewOf = (...pods: readonly RunningPod[]): ClusterView => ({
   policies: [],
   pods: new Map([['agents', pods]]),
   namespaceLabels: new Map([['agents', { team: 'a' }]]),
+  warningsOf: () => ({ names: [], expired: [] }),
   revisionOf: () => 7,
   ownerless: new Set(),
 });
@@ -244,4 +245,19 @@ describe('the status of a policy', () => {
     const policy = readPolicyResource('ClusterRateLimitPolicy', { metadata, ...body });
     expect(toPolicyStatus(policy, { ...viewOf(...TWO), pods }, NOW_MS).targets.pods).toBe(2);
   });
+});
+
+it.each([
+  [
+    { names: ['a', 'b'], expired: ['c'] },
+    { status: 'True', reason: 'UnmatchedName', message: 'a; b; c' },
+  ],
+  [
+    { names: [], expired: ['c'] },
+    { status: 'True', reason: 'Expired', message: 'c' },
+  ],
+])('has the condition Warning, and stays ready, with the warnings %j', (found, expected) => {
+  const status = toPolicyStatus(readPolicy(allow(1)), { ...viewOf(...TWO), warningsOf: () => found }, 0);
+  expect(conditionOf(status, 'Warning')).toMatchObject(expected);
+  expect(conditionOf(status, 'Ready').status).toBe('True');
 });

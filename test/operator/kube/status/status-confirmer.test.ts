@@ -16,6 +16,7 @@ const EMPTY: ClusterView = {
   pods: new Map(),
   namespaceLabels: new Map(),
   ownerless: new Set(),
+  warningsOf: () => ({ names: [], expired: [] }),
   revisionOf: () => 7,
 };
 

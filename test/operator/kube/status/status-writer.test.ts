@@ -38,6 +38,7 @@ beforeEach(() => {
   isPublisher = true;
   isMember = true;
   viewer = new ClusterViewer({
+    warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies,
     watch,
     store,
@@ -200,7 +201,13 @@ describe('the view by which statuses are confirmed', () => {
     broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
     const pods = new ClusterWatch(broken, SILENT);
     const state = () => ({ ...ownedBut(), isPublisher, registry: active() });
-    const other = new ClusterViewer({ policies, watch: pods, store, state });
+    const other = new ClusterViewer({
+      warnings: { version: '', find: () => ({ names: [], expired: [] }) },
+      policies,
+      watch: pods,
+      store,
+      state,
+    });
     onTestFinished(() => pods.close());
     onTestFinished(() => other.close());
     await until(() => other.currentView, Boolean);

@@ -1,0 +1,46 @@
+// The models that the built-in price list knows, under the names that requests use for them.
+
+import { matchesGlob } from '../policy/value/glob.ts';
+import { BUILT_IN, PriceList } from '../prices/list/price-list.ts';
+import { bedrockNames, undated } from '../prices/model-names.ts';
+import { nearestGlob } from './nearest-glob.ts';
+
+/** What the list says about a glob. `meant` is a similar glob that matches a model, if there is one. */
+export type ModelLookup =
+  | { readonly kind: 'listed' }
+  | { readonly kind: 'unlisted'; readonly meant: string | undefined };
+
+/** Policies choose the globs, so the cache is cleared at this size. */
+const MAX_REMEMBERED = 4_096;
+
+/** The price list is parsed at the first lookup. */
+export class ListedModels {
+  readonly #lookups = new Map<string, ModelLookup>();
+  #names: readonly string[] | undefined;
+
+  lookUp(glob: string): ModelLookup {
+    const lookup = this.#lookups.get(glob) ?? this.#search(glob);
+    if (this.#lookups.size >= MAX_REMEMBERED) this.#lookups.clear();
+    this.#lookups.set(glob, lookup);
+    return lookup;
+  }
+
+  #search(glob: string): ModelLookup {
+    this.#names ??= new PriceList(BUILT_IN).allNames();
+    const names = this.#names;
+    const isListed = formsOf(glob).some((form) => names.some((name) => matchesGlob(form, name)));
+    return isListed ? { kind: 'listed' } : { kind: 'unlisted', meant: nearestGlob(glob, names) };
+  }
+}
+
+/**
+ * The glob, and the same without what requests add to a listed name: a date, the geography and revision at Bedrock, a
+ * variant at OpenRouter, or the owner of a fine-tuned model. The list has all names in lower case.
+ */
+function formsOf(glob: string): string[] {
+  const lower = glob.toLowerCase();
+  const base = lower
+    .replace(/^(?:ft:|models\/|(?:global|us|us-gov|eu|apac|jp|au|ca|in|\*)\.)/, '')
+    .replace(/(?:-v\d+)?:.*|@.*/, '');
+  return [lower, base, undated(base), undated(base.replace(/-?\*$/, '')), ...bedrockNames(lower)];
+}

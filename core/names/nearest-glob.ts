@@ -1,0 +1,36 @@
+// Corrects a mistyped glob, so that it matches a known name.
+
+import { didYouMean } from '../policy/did-you-mean.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
+
+/** Names of one family differ in few characters, so a more distant one is probably not what was meant. */
+const MAX_EDITS = 2;
+
+/** Each literal part that is tried costs a search of all names. */
+const MAX_PARTS = 3;
+
+/**
+ * The glob with one of its literal parts corrected, such as `gpt-4o*` for `gtp-4o*`. Undefined if no small correction
+ * makes it match one of `names`.
+ */
+export function nearestGlob(glob: string, names: readonly string[]): string | undefined {
+  // The separators beside a wildcard stay as they are written.
+  const parts = [...glob.matchAll(/[a-z0-9](?:[^*]*[a-z0-9])?/gi)].slice(0, MAX_PARTS);
+  for (const { 0: part, index } of parts) {
+    const [before, after] = [glob.slice(0, index), glob.slice(index + part.length)];
+    const fitting = names.filter((name) => matchesGlob(`${before}*${after}`, name));
+    const spans = new Set(fitting.flatMap((name) => spansOf(name, before === '', after === '')));
+    const meant = didYouMean(part, [...spans], MAX_EDITS);
+    const corrected = `${before}${meant}${after}`;
+    if (meant !== undefined && fitting.some((name) => matchesGlob(corrected, name))) return corrected;
+  }
+  return undefined;
+}
+
+/** The runs of whole words in a name; only those at its start or its end, if it is anchored there. */
+function spansOf(name: string, isAtStart: boolean, isAtEnd: boolean): string[] {
+  const words = [...name.matchAll(/[a-z0-9]+/gi)];
+  const starts = isAtStart ? [0] : words.map(({ index }) => index);
+  const ends = isAtEnd ? [name.length] : words.map(({ 0: word, index }) => index + word.length);
+  return starts.flatMap((start) => ends.filter((end) => end > start).map((end) => name.slice(start, end)));
+}

@@ -1,0 +1,96 @@
+// Warns about the parts of a valid policy that have no effect now: names that match nothing, and entries that have
+// expired. None of them is an error, because the agent or the model may come later.
+
+import { toTimestamp } from '../common/timestamp.ts';
+import type { Policy } from '../policy/policy.ts';
+import { matchesGlob } from '../policy/value/glob.ts';
+import type { ListedModels } from './listed-models.ts';
+import { nearestGlob } from './nearest-glob.ts';
+import { type WrittenName, writtenNames } from './written-names.ts';
+
+/** The names that exist where a policy applies. */
+export type KnownNames = {
+  readonly listedModels: Pick<ListedModels, 'lookUp'>;
+  /** The models of recent calls, which include deployments and the user's own models. */
+  readonly usedModels: readonly string[];
+  readonly agents: readonly string[];
+  /** The values of each label. */
+  readonly labels: ReadonlyMap<string, readonly string[]>;
+  /** If false, other agents and labels may exist, so only a name that resembles a known one gets a warning. */
+  readonly isComplete: boolean;
+};
+
+/** Bounds the searches for similar names, and the size of a status. */
+const MAX_WARNINGS = 10;
+
+/**
+ * One sentence for each of the first names that match nothing. `findKnown` is called only if the policy has a name.
+ */
+export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): string[] {
+  const warnings = new Set<string>();
+  let known: KnownNames | undefined;
+  for (const name of writtenNames(policy)) {
+    known ??= findKnown();
+    const warning = name.kind === 'model' ? warnAboutModel(name, known) : warnAboutAgentOrLabel(name, known);
+    if (warning !== undefined) warnings.add(warning);
+    if (warnings.size === MAX_WARNINGS) break;
+  }
+  return [...warnings];
+}
+
+function warnAboutModel(
+  { path, glob }: WrittenName,
+  { listedModels, usedModels }: KnownNames,
+): string | undefined {
+  if (usedModels.some((model) => matchesGlob(glob, model))) return undefined;
+  const lookup = listedModels.lookUp(glob);
+  if (lookup.kind === 'listed') return undefined;
+  const meant = nearestGlob(glob, usedModels) ?? lookup.meant;
+  return `${path} has "${glob}", which matches no model in the price list or in recent calls${toHint(meant)}`;
+}
+
+function warnAboutAgentOrLabel(name: WrittenName, known: KnownNames): string | undefined {
+  const names = candidatesFor(name, known);
+  if (names === undefined || names.some((each) => matchesGlob(name.glob, each))) return undefined;
+  const meant = nearestGlob(name.glob, names);
+  if (!known.isComplete && meant === undefined) return undefined;
+  return `${name.path} ${describe(name, known.isComplete)}${toHint(meant)}`;
+}
+
+/** Undefined for the value of an unknown label, which has a warning of its own. */
+function candidatesFor(name: WrittenName, { agents, labels }: KnownNames): readonly string[] | undefined {
+  if (name.kind === 'label-value') return labels.get(name.label);
+  return name.kind === 'label' ? [...labels.keys()] : agents;
+}
+
+function describe(name: WrittenName, isComplete: boolean): string {
+  const { glob } = name;
+  if (name.kind === 'label-value')
+    return `has "${glob}", which matches no value of the label "${name.label}" on the selected agents and namespaces`;
+  if (name.kind === 'agent')
+    return `has "${glob}", which matches no agent ${isComplete ? 'that the policy selects' : 'in recent calls on this machine'}`;
+  return isComplete
+    ? `uses the label "${glob}", which no selected agent or namespace has, so its value is "unknown" for every call`
+    : `uses the label "${glob}", which may be misspelled`;
+}
+
+function toHint(meant: string | undefined): string {
+  return meant === undefined ? '' : ` (did you mean "${meant}"?)`;
+}
+
+/** One sentence for each of the first overrides and stops whose `until` has passed. */
+export function warnAboutExpired({ limits, stops }: Policy, wallMs: number): string[] {
+  const entries = [
+    ...limits.flatMap(({ overrides = [] }, position) =>
+      overrides.map(({ untilMs }, at) => ({ untilMs, path: `spec.limits[${position}].overrides[${at}]` })),
+    ),
+    ...stops.map(({ untilMs }, at) => ({ untilMs, path: `spec.stops[${at}]` })),
+  ];
+  return entries
+    .filter(({ untilMs }) => untilMs <= wallMs)
+    .slice(0, MAX_WARNINGS)
+    .map(
+      ({ path, untilMs }) =>
+        `${path} expired at ${toTimestamp(untilMs)} and has no effect: remove it, or set a later until`,
+    );
+}

@@ -1,0 +1,16 @@
+// The query for the agents and models of recent calls.
+
+import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
+
+/** Long enough for an agent that runs once a week. */
+const RECENT_MS = 8 * 24 * 3_600_000;
+
+/** The query whose rows name each namespace, agent and model of the eight days before `wallMs`. */
+export function recentNamesQuery(wallMs: number): HistoryQuery {
+  return { fromMs: wallMs - RECENT_MS, toMs: wallMs + 1, by: ['namespace', 'agent', 'model'] };
+}
+
+/** The distinct agents or models in these rows. */
+export function namesIn(rows: readonly HistoryRow[], dimension: 'agent' | 'model'): string[] {
+  return [...new Set(rows.flatMap((row) => row[dimension] ?? []))];
+}
