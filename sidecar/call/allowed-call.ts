@@ -82,6 +82,11 @@ export class AllowedCall {
     this.watched = governor.adaptive.watch(this.call, watchedChain, cost, this.#allowedAtMs);
   }
 
+  /** Its limits differ by model, so settling it needs the response's report of which models ran. */
+  get isChargedByModel(): boolean {
+    return this.#reservations.some((each) => !countsRequestedModel(each));
+  }
+
   /** The time since the call was allowed. */
   get ranMs(): number {
     return this.#context.clock.nowMs() - this.#allowedAtMs;

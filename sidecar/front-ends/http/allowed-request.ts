@@ -86,8 +86,9 @@ function toReaderFactory(
 }
 
 /**
- * Whether a stream is asked to report its usage: a limit counts tokens or dollars, or a payer's may, or the upstream is
- * a model server that is known to accept the option. An upstream that has rejected it is not asked again.
+ * Whether a stream is asked to report its usage: a limit counts tokens or dollars, or a payer's may, or the charge
+ * depends on which model ran, or the upstream is a model server that is known to accept the option.
+ * An upstream that has rejected it is not asked again.
  */
 export function needsUsage(
   context: ProxyContext,
@@ -97,7 +98,8 @@ export function needsUsage(
   if (context.rejectedEdits.usageOption.has(upstream.paths)) return false;
   if (upstream.seller?.billing === 'time') return true;
   return allowed.some(
-    ({ chain, call }) =>
+    ({ chain, call, isChargedByModel }) =>
+      isChargedByModel ||
       call.delegation !== undefined ||
       (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
   );

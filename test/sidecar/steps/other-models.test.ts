@@ -9,10 +9,15 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import Anthropic from '@anthropic-ai/sdk';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createRequestCost } from '../../../core/call/cost.ts';
+import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
 import { readGauges, readMetric, readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { post } from '../providers/world.ts';
 import { until } from '../until.ts';
+import { PATIENT, startAsking, startFleet } from './approvals/world.ts';
 
 const MODELS = {
   small: { inputPerMTok: '1', outputPerMTok: '2' },
@@ -181,5 +186,62 @@ describe('a limit in dollars', () => {
     const governed = await start(budget('all', '9.00', 'reserve: Strict'));
     const tools = [{ type: 'openrouter:subagent', parameters: { model: 'large' } }];
     expect((await chat(governed, { tools })).reason).toBe('COST_NOT_BOUNDED');
+  });
+});
+
+describe('the limits of a fallback', () => {
+  const ONE_EACH = 'name: each, per: [model], unit: Requests, budget: {limit: 1, period: Day}';
+  const send = async ({ openaiBaseUrl }: Pick<Governed, 'openaiBaseUrl'>, fields: object, headers = {}) => {
+    const response = await post(`${openaiBaseUrl}/chat/completions`, { ...HI, ...fields }, headers);
+    await response.text();
+    return response.headers.get('flyball-reason') ?? 'served';
+  };
+
+  it('are shared between sidecars, and refunded if it did not run', async () => {
+    const [one, two] = (await startFleet(policyOf([`{${ONE_EACH}}`]))).sidecars;
+    expect(await send(one, { model: 'gpt-4o-mini', models: ['gpt-4o'], stream: true })).toBe('served');
+    await until(
+      () => send(two, { model: 'gpt-4o' }),
+      (result) => result === 'served',
+    );
+    expect(await send(one, { model: 'gpt-5', models: ['gpt-4o'] })).toBe('BUDGET_EXHAUSTED');
+  });
+
+  it('ask a person about the budget of that model', async () => {
+    const asking = await startAsking({ policies: policyOf([`{${ONE_EACH}, onLimit: {action: Ask}}`]) });
+    await send(asking, { model: 'gpt-4o' });
+    const result = send(asking, { model: 'gpt-5', models: ['gpt-4o'] }, PATIENT);
+    expect((await asking.person.answerNext(true)).what).toBe('more of the budget each for model gpt-4o');
+    expect(await result).toBe('served');
+  });
+
+  it('include those of an agent that pays for the call', () => {
+    const { governor, submit } = startAdmitting(createFakeClock());
+    const match = { agents: ['boss'], models: ['large'] };
+    governor.apply(
+      planOf({ limits: [{ name: 'one', match, unit: 'Requests', budget: { limit: 1, period: 'Day' } }] }),
+    );
+    const payer = {
+      agent: 'boss',
+      agentListed: true,
+      user: 'u',
+      userVerified: false,
+      session: 's',
+      podSession: false,
+    };
+    const call = {
+      ...arriving('x'),
+      kind: 'LLM',
+      model: 'small',
+      delegation: { payers: [payer], depth: 1 },
+    } as const;
+    const request = { ...requestOf(call), ...REPEATABLE, cost: createRequestCost(), maxHoldMs: 0 };
+    const otherModels = [{ ...request, role: 'fallback', call: { ...call, model: 'large' } } as const];
+    const results: string[] = [];
+    for (const _ of [1, 2])
+      submit([{ ...request, otherModels }], (result) =>
+        results.push(result.kind === 'allowed' ? 'allowed' : result.recorded.denial.detail),
+      );
+    expect(results).toEqual(['allowed', expect.stringMatching(/"large".*an agent that called this one/)]);
   });
 });
