@@ -29,7 +29,10 @@ export class ListedModels {
     this.#names ??= new PriceList(BUILT_IN).allNames();
     const names = this.#names;
     const isListed = formsOf(glob).some((form) => names.some((name) => matchesGlob(form, name)));
-    return isListed ? { kind: 'listed' } : { kind: 'unlisted', meant: nearestGlob(glob, names) };
+    if (isListed) return { kind: 'listed' };
+    // The name of a family, such as `opus`, lacks only its wildcards.
+    const isFamily = names.some((name) => name.includes(`${glob}-`) && name.split(/[-/.]/).includes(glob));
+    return { kind: 'unlisted', meant: isFamily ? `*${glob}*` : nearestGlob(glob, names) };
   }
 }
 

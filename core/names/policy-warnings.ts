@@ -24,18 +24,21 @@ export type KnownNames = {
 const MAX_WARNINGS = 10;
 
 /**
- * One sentence for each of the first names that match nothing. `findKnown` is called only if the policy has a name.
+ * One sentence for each of the first names that match nothing, at its first place.
+ * `findKnown` is called only if the policy has a name.
  */
 export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): string[] {
-  const warnings = new Set<string>();
+  const warnings = new Map<string, string>();
   let known: KnownNames | undefined;
   for (const name of writtenNames(policy)) {
+    const key = JSON.stringify({ ...name, path: undefined });
+    if (warnings.has(key)) continue;
     known ??= findKnown();
     const warning = name.kind === 'model' ? warnAboutModel(name, known) : warnAboutAgentOrLabel(name, known);
-    if (warning !== undefined) warnings.add(warning);
+    if (warning !== undefined) warnings.set(key, warning);
     if (warnings.size === MAX_WARNINGS) break;
   }
-  return [...warnings];
+  return [...warnings.values()];
 }
 
 function warnAboutModel(

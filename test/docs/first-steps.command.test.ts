@@ -53,5 +53,8 @@ it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes che
     folder,
     scriptOf('docs/guides/limits-and-budgets.md#import-from-litellm-or-openclaw'),
   );
-  expect(stdout).toMatch(/^(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/);
+  // A gateway's own names for models are unknown until a call has used them.
+  expect(stdout).toMatch(
+    /^(?:warning: .* matches no model .*\n)*(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/,
+  );
 });

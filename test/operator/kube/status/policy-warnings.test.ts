@@ -54,6 +54,7 @@ describe('a name that matches nothing in the cluster', () => {
       /^spec\.limits\[0\]\.match\.models has "gtp-4o\*".*did you mean "gpt-4o\*"/,
     ],
     [{ match: { models: ['*opsu*'] } }, /did you mean "\*opus\*"/],
+    [{ match: { models: ['opus'], when: 'call.model == "opus"' } }, /did you mean "\*opus\*"/],
     [{ match: { models: ['claude-*-sonet*'] } }, /did you mean "claude-\*-sonnet\*"/],
     [{ match: { models: ['my-deployment'] } }, /"my-deployment", which matches no model .* calls$/],
     [{ match: { when: 'call.model.startsWith("cluade")' } }, /match\.when .*did you mean "\*claude\*"/],
