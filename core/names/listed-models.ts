@@ -1,7 +1,7 @@
 // The models that the built-in price list knows, under the names that requests use for them.
 
 import { matchesGlob } from '../policy/value/glob.ts';
-import { BUILT_IN, PriceList } from '../prices/list/price-list.ts';
+import { BUILT_IN, catalogModelNames, PriceList } from '../prices/list/price-list.ts';
 import { bedrockNames, undated } from '../prices/model-names.ts';
 import { nearestGlob } from './nearest-glob.ts';
 
@@ -17,6 +17,7 @@ const MAX_REMEMBERED = 4_096;
 export class ListedModels {
   readonly #lookups = new Map<string, ModelLookup>();
   #names: readonly string[] | undefined;
+  #catalogNames: readonly string[] | undefined;
 
   lookUp(glob: string): ModelLookup {
     const lookup = this.#lookups.get(glob) ?? this.#search(glob);
@@ -28,8 +29,12 @@ export class ListedModels {
   #search(glob: string): ModelLookup {
     this.#names ??= new PriceList(BUILT_IN).allNames();
     const names = this.#names;
-    const isListed = formsOf(glob).some((form) => names.some((name) => matchesGlob(form, name)));
-    if (isListed) return { kind: 'listed' };
+    const isAmong = (known: readonly string[]): boolean =>
+      formsOf(glob).some((form) => known.some((name) => matchesGlob(form, name)));
+    if (isAmong(names)) return { kind: 'listed' };
+    // These are thousands, so they are not searched for a suggestion.
+    this.#catalogNames ??= catalogModelNames();
+    if (isAmong(this.#catalogNames)) return { kind: 'listed' };
     // The name of a family, such as `opus`, lacks only its wildcards.
     const isFamily = names.some((name) => name.includes(`${glob}-`) && name.split(/[-/.]/).includes(glob));
     return { kind: 'unlisted', meant: isFamily ? `*${glob}*` : nearestGlob(glob, names) };

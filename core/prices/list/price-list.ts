@@ -124,7 +124,7 @@ export class PriceList {
     );
   }
 
-  /** The names of all sellers' models, those of `names` first. This parses every list. */
+  /** The names of the built-in sellers' models, those of `names` first. This parses every list. */
   allNames(): readonly string[] {
     const ids = [...this.#data.ids, ...Object.keys(OVERLAYS)];
     return [...new Set([...this.names(), ...ids.flatMap((id) => this.#list(id).names)])];
@@ -160,6 +160,15 @@ export class PriceList {
     this.#lists.set(id, list);
     return list;
   }
+}
+
+/** The names of the models that the catalog's providers sell. This parses all their prices. */
+export function catalogModelNames(): readonly string[] {
+  const names = GOVERNED_CATALOG.flatMap(({ name }) => {
+    const { published = [], additions = {} } = entryOf<CatalogPrices>(CATALOG_PRICES, name) ?? {};
+    return [...published.flatMap(({ match }) => spelledNames(match)), ...Object.keys(additions)];
+  });
+  return [...new Set(names.map((name) => name.toLowerCase()))];
 }
 
 /** The cast is safe for the built-in data, which `make prices` writes and tests model by model. */
