@@ -7,6 +7,7 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
+import type { HeldKey } from '../upstream/held-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = HostProgram & {
@@ -25,6 +26,8 @@ export type SidecarParts = HostProgram & {
   readonly memoryLimitBytes?: number | undefined;
   /** Undefined: nothing is captured. */
   readonly capture?: CaptureWish | undefined;
+  /** The API keys that replace the agent's placeholders. A pod has the setting `providerKeys` instead. */
+  readonly heldKeys?: readonly HeldKey[] | undefined;
   /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */
   readonly team?:
     | {

@@ -33,7 +33,7 @@ import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import { RecordStore } from '../steps/model-tools/record-store.ts';
-import { openUpstreams } from '../upstream/upstream-table.ts';
+import { openUpstreams, withHeldKeys } from '../upstream/upstream-table.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toPersonRoutes } from './sidecar-admin.ts';
@@ -184,7 +184,8 @@ async function start(
 
 /** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
-  const table = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  const opened = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  const table = parts.heldKeys === undefined ? opened : withHeldKeys(opened, parts.heldKeys);
   lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
   if (!settings.forwardProxy) return { table, forward: undefined };
   const forward = new (await import('../front-ends/forward-proxy/forward-proxy.ts')).ForwardProxy(table);

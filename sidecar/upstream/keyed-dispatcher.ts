@@ -18,28 +18,36 @@ import { UnsentError } from './upstream-error.ts';
 
 type KeyPlaces = Pick<Service, 'keyHeaders' | 'keyParameter'>;
 
-const PLACEHOLDER = new RegExp(`^(?:[Bb]earer +)?${KEY_PLACEHOLDER}$`);
+/** What may precede a key in a header. */
+const SCHEME = /^(?:[Bb]earer +)?$/;
 
 /** A request without the placeholder passes unchanged. */
 export class KeyedDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #places: KeyPlaces;
-  readonly #key: ProviderKey;
+  readonly #key: Pick<ProviderKey, 'read'>;
+  readonly #placeholder: string;
 
-  constructor(inner: Dispatcher, places: KeyPlaces, key: ProviderKey) {
+  constructor(
+    inner: Dispatcher,
+    places: KeyPlaces,
+    key: Pick<ProviderKey, 'read'>,
+    placeholder = KEY_PLACEHOLDER,
+  ) {
     this.#inner = inner;
     this.#places = places;
     this.#key = key;
+    this.#placeholder = placeholder;
   }
 
   dispatch(given: OutgoingRequest, handler: ResponseHandler): Transfer {
-    const request = withoutKeyParameter(given, this.#places);
+    const request = withoutKeyParameter(given, this.#places, this.#placeholder);
     if (!request.fields.some((_, at) => this.#isPlaceholder(request.fields, at)))
       return this.#inner.dispatch(given, handler);
     const read = this.#key.read();
     if (read.kind === 'missing') return failSoon(handler, new UnsentError(read.problem));
     const keyed = request.fields.map((text, at) =>
-      this.#isPlaceholder(request.fields, at) ? text.slice(0, -KEY_PLACEHOLDER.length) + read.key : text,
+      this.#isPlaceholder(request.fields, at) ? text.slice(0, -this.#placeholder.length) + read.key : text,
     );
     // The key could not be masked in a compressed response.
     const fields = [...withoutFields(keyed, ['accept-encoding']), 'accept-encoding', 'identity'];
@@ -52,9 +60,11 @@ export class KeyedDispatcher implements Dispatcher {
 
   /** Matches only in the provider's key headers. The provider may store other headers, or show them to a model. */
   #isPlaceholder(fields: Fields, at: number): boolean {
+    const value = fields[at] ?? '';
     return (
       at % 2 === 1 &&
-      PLACEHOLDER.test(fields[at] ?? '') &&
+      value.endsWith(this.#placeholder) &&
+      SCHEME.test(value.slice(0, -this.#placeholder.length)) &&
       this.#places.keyHeaders.includes(fields[at - 1]?.toLowerCase() ?? '')
     );
   }
@@ -64,17 +74,18 @@ export class KeyedDispatcher implements Dispatcher {
 function withoutKeyParameter(
   request: OutgoingRequest,
   { keyHeaders: [header], keyParameter }: KeyPlaces,
+  placeholder: string,
 ): OutgoingRequest {
   const queryAt = request.target.indexOf('?');
   if (keyParameter === undefined || header === undefined || queryAt < 0) return request;
   const all = request.target.slice(queryAt + 1).split('&');
-  const others = all.filter((pair) => pair !== `${keyParameter}=${KEY_PLACEHOLDER}`);
+  const others = all.filter((pair) => pair !== `${keyParameter}=${placeholder}`);
   if (others.length === all.length) return request;
   const path = request.target.slice(0, queryAt);
   return {
     ...request,
     target: others.length === 0 ? path : `${path}?${others.join('&')}`,
-    fields: [...withoutFields(request.fields, [header]), header, KEY_PLACEHOLDER],
+    fields: [...withoutFields(request.fields, [header]), header, placeholder],
   };
 }
 
@@ -85,7 +96,7 @@ export function failSoon(handler: ResponseHandler, error: Error): Transfer {
 }
 
 /** A shorter key, such as `anything`, may be a word that a model writes. It is masked only in errors. */
-const MIN_UNIQUE_LENGTH = 16;
+export const MIN_UNIQUE_LENGTH = 16;
 
 // Masks the API key in a response. Providers and gateways quote a key that they reject.
 

@@ -10,7 +10,10 @@ export type ReadKey =
   | { readonly kind: 'key'; readonly key: string }
   | { readonly kind: 'missing'; readonly problem: string };
 
-const KEY = /^[\x21-\x7e]{1,8192}$/;
+/** Whether the value is one word of ASCII, and so is safe to send in a header. */
+export function isKey(value: string): boolean {
+  return /^[\x21-\x7e]{1,8192}$/.test(value);
+}
 
 export class ProviderKey {
   readonly #provider: string;
@@ -30,7 +33,7 @@ export class ProviderKey {
   /** Reads the file again. It is on a memory volume, so reading it for each call is cheap. Never throws. */
   read(): ReadKey {
     const key = readText(this.#file);
-    if (key !== undefined && KEY.test(key)) {
+    if (key !== undefined && isKey(key)) {
       this.#problem = '';
       return { kind: 'key', key };
     }

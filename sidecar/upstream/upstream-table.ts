@@ -17,6 +17,7 @@ import type {
 } from '../transport/http1/dispatcher.ts';
 import { CatalogUpstreams } from './catalog-upstreams.ts';
 import { dispatchWithFallback } from './fallback.ts';
+import { type HeldKey, HeldKeys } from './held-keys.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
@@ -32,6 +33,8 @@ export type UpstreamTable = {
   readonly providers: readonly Provider[];
   /** How they are reached. */
   readonly options: UpstreamOptions;
+  /** Set under `flyball run --hold-keys`. `upstreams` have their keys already. */
+  readonly heldKeys?: HeldKeys;
   close(): Promise<void>;
 };
 
@@ -80,6 +83,13 @@ export function openUpstreams(
       ]);
     },
   };
+}
+
+/** Returns the table with each key attached to the upstreams that may receive it. */
+export function withHeldKeys(table: UpstreamTable, keys: readonly HeldKey[]): UpstreamTable {
+  const heldKeys = new HeldKeys(keys, table.upstreams, table.providers);
+  const upstreams = new Map([...table.upstreams].map(([name, each]) => [name, heldKeys.attach(each)]));
+  return { ...table, upstreams, heldKeys };
 }
 
 /** Throws a Problem (INVALID) if the certificates cannot be read. */

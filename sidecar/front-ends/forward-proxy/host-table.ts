@@ -8,6 +8,7 @@ import { providerAtHost } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
+import type { HeldKeys } from '../../upstream/held-keys.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import { unknownRoute } from '../http/http-denials.ts';
@@ -143,6 +144,7 @@ export type HostSources = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly providers: readonly Provider[];
   readonly options: UpstreamOptions;
+  readonly heldKeys?: HeldKeys;
 };
 
 export class HostTable {
