@@ -13,7 +13,7 @@ import {
   wildcardOf,
 } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
-import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
 import { createUpstream, type Upstream } from '../../upstream/upstream.ts';
@@ -62,11 +62,16 @@ export class CapturedHost {
         upstream.dispatcher instanceof KeyedDispatcher ? upstream : { ...upstream, dispatcher },
       );
     const site = served?.kind === 'built-in' ? served.site : undefined;
+    const open = (name: string, at: URL, provider: Provider): Upstream => {
+      const upstream = createUpstream(name, at, provider, { ...options, dispatcher });
+      // Any customer may own a host that only a wildcard matches.
+      const isProviderHost =
+        site?.hosts.includes(url.hostname) ?? provider.catalog?.hostVariables !== undefined;
+      return sources.heldKeys?.attach(upstream, isProviderHost) ?? upstream;
+    };
     const known = (site?.apis ?? []).flatMap(([name, path]) => {
       const provider = providerOf(providers, name);
-      return provider
-        ? createUpstream(name, new URL(url.origin + path), provider, { ...options, dispatcher })
-        : [];
+      return provider ? open(name, new URL(url.origin + path), provider) : [];
     });
     this.#catalogApis = (served?.kind === 'catalog' ? served.apis : []).flatMap((api) => {
       const provider = providerOf(PROVIDERS, api.provider.name);
@@ -76,7 +81,7 @@ export class CapturedHost {
       const own = here.find(
         (each) => each.service === provider && each.name === name && each.paths.base === '',
       );
-      return { ...api, upstream: own ?? createUpstream(name, url, provider, { ...options, dispatcher }) };
+      return { ...api, upstream: own ?? open(name, url, provider) };
     });
     const named = here.filter((each) => !this.#catalogApis.some(({ upstream }) => upstream === each));
     this.#upstreams = [named, known].flatMap((each) =>
