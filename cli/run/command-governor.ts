@@ -66,6 +66,8 @@ export type GovernorOptions = {
   readonly savesRecords?: boolean;
   /** See StandaloneOptions. */
   readonly capture?: StandaloneOptions['capture'];
+  /** See StandaloneOptions. */
+  readonly heldKeys?: StandaloneOptions['heldKeys'];
 };
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
@@ -173,6 +175,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     terminal,
     savesRecords: wish.savesRecords,
     capture: wish.capture,
+    heldKeys: wish.heldKeys,
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: budgetFolder({ settings, terminal, version }),
     callLimited: (decision) => notes.limited(decision),

@@ -7,7 +7,7 @@ import { MEMBER_SETTINGS, memberProblem } from '../../sidecar/front-ends/team/se
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { type CommandCapture, captureCommand } from '../capture/capture-command.ts';
+import { captureCommand } from '../capture/capture-command.ts';
 import { BASE_URLS, CAPTURE, type CaptureMode } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
@@ -21,6 +21,7 @@ import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
 import { type Remarks, setUpCommand } from './command-setup.ts';
+import type { KeyHolding } from './hold-keys.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
@@ -49,6 +50,13 @@ const TABLE = {
     default: 'false',
     doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/guides/agents-and-providers.md#claude-code.',
   },
+  holdKeys: {
+    flag: '--hold-keys',
+    env: 'FLYBALL_HOLD_KEYS',
+    parser: boolean(),
+    default: 'false',
+    doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. It cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/help/troubleshooting.md#hold-the-api-keys.",
+  },
   open: OPEN,
   confirmation: CONFIRMATION,
   summary: SUMMARY,
@@ -65,6 +73,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'forwardProxy',
   'capture',
   'baseUrls',
+  'holdKeys',
   'token',
   'ca',
   'cert',
@@ -121,44 +130,68 @@ export const run: Command<typeof TABLE> = {
   ],
   table: TABLE,
   run: async (invocation) => {
-    const { terminal } = invocation;
-    const problem = usageProblem(invocation) ?? keepProblem(invocation) ?? limitsProblem(invocation);
-    if (problem !== undefined) {
+    const { terminal, settings, rest } = invocation;
+    const reject = (problem: string): number => {
       terminal.err(`flyball run: ${problem}\n`);
       return EXIT.usage;
-    }
-    const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
-    const { mode } = setup.plan;
-    const capture = mode === 'off' ? undefined : { mode, ...startCertifier() };
-    const settings = { ...invocation.settings, ...setup.settings };
-    const screen = new DrawnTerminal(terminal.err);
-    const beside = {
-      ...terminal,
-      err: (text: string) => screen.say(text),
-      alert: (text: string) => screen.alert(text),
     };
-    const governor = await findGovernorOf(
-      { ...invocation, settings, terminal: beside, capture },
-      invocation.rest,
-    );
-    if (governor.kind === 'none') {
-      capture?.cancel();
-      screen.end();
-      for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
-      return EXIT.failed;
-    }
-    if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-    const captured = captureCommand(setup.plan, governor.captured, beside);
-    const command = setup.finish(governor, captured);
-    terminal.err(describeStart({ ...invocation, settings }, governor, captured, command));
-    const end = await runChild(command.words, command.env);
-    captured.remove();
-    const usage = await governor.leave();
-    screen.end();
-    terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage, capture: mode }));
-    return exitCodeOf(end);
+    const problem =
+      holdProblem(invocation) ??
+      usageProblem(invocation) ??
+      keepProblem(invocation) ??
+      limitsProblem(invocation);
+    if (problem !== undefined) return reject(problem);
+    if (!settings.holdKeys) return govern(invocation, undefined);
+    const held = (await import('./hold-keys.ts')).holdKeys(rest, terminal.env, settings.upstreams);
+    if (held.kind === 'invalid') return reject(`${invocation.given.get('holdKeys')}: ${held.problem}`);
+    // From here on, no variable or helper process can inherit a key.
+    return govern({ ...invocation, terminal: { ...terminal, env: held.env } }, held);
   },
 };
+
+async function govern(
+  invocation: RunInvocation,
+  held: Extract<KeyHolding, { kind: 'held' }> | undefined,
+): Promise<number> {
+  const { terminal } = invocation;
+  const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
+  const { mode } = setup.plan;
+  const capture = mode === 'off' ? undefined : { mode, ...startCertifier() };
+  const settings = { ...invocation.settings, ...setup.settings };
+  const screen = new DrawnTerminal(terminal.err);
+  const beside = {
+    ...terminal,
+    err: (text: string) => screen.say(text),
+    alert: (text: string) => screen.alert(text),
+  };
+  const governor = await findGovernorOf(
+    { ...invocation, settings, terminal: beside, capture, heldKeys: held?.keys },
+    invocation.rest,
+  );
+  if (governor.kind === 'none') {
+    capture?.cancel();
+    screen.end();
+    for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
+    return EXIT.failed;
+  }
+  if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
+  const captured = captureCommand(setup.plan, governor.captured, beside);
+  const command = setup.finish(governor, captured);
+  const remarks = [captured, command, held?.describe(captured.mode) ?? []].flat();
+  terminal.err(describeStart({ ...invocation, settings }, governor, captured.mode, remarks));
+  const end = await runChild(command.words, command.env);
+  captured.remove();
+  const usage = await governor.leave();
+  screen.end();
+  terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage, capture: mode }));
+  return exitCodeOf(end);
+}
+
+function holdProblem({ settings, given }: RunInvocation): string | undefined {
+  return settings.holdKeys && settings.join !== undefined
+    ? `${given.get('holdKeys')} cannot be combined with ${given.get('join')}: only the run's own sidecar can hold keys`
+    : undefined;
+}
 
 function keepProblem({ settings, given }: RunInvocation): string | undefined {
   if (settings.baseUrls !== 'keep' || (settings.capture !== 'off' && !settings.clientLimits))
@@ -195,17 +228,20 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
 function describeStart(
   { settings, terminal: { env } }: RunInvocation,
   governor: Extract<CommandGovernor, { kind: 'found' }>,
-  capture: CommandCapture,
-  { notes, warnings }: Remarks,
+  capture: CaptureMode,
+  remarks: readonly Remarks[],
 ): string {
   return (
-    (settings.summary === 'text' ? [...capture.notes, ...notes] : [])
+    (settings.summary === 'text' ? remarks.flatMap(({ notes }) => notes) : [])
       .map((note) => `flyball: ${note}\n`)
       .join('') +
     describeIdleToolRules(governor.policies, settings, governor.providers, env) +
-    describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture.mode : 'joined') +
+    describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
     governor.warnings +
-    [...capture.warnings, ...warnings].map((warning) => `flyball: warning: ${warning}\n`).join('')
+    remarks
+      .flatMap(({ warnings }) => warnings)
+      .map((warning) => `flyball: warning: ${warning}\n`)
+      .join('')
   );
 }
 

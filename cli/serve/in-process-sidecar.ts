@@ -59,6 +59,8 @@ export type StandaloneOptions = {
   readonly team?: SidecarParts['team'];
   /** See SidecarParts. */
   readonly capture?: SidecarParts['capture'];
+  /** See SidecarParts. */
+  readonly heldKeys?: SidecarParts['heldKeys'];
   /** Takes the event `call-limited`. */
   callLimited?(call: LimitedCall): void;
 };
@@ -109,6 +111,7 @@ async function startOnFreePorts(
         budgets: standalone.budgets,
         team: standalone.team,
         capture: standalone.capture,
+        heldKeys: standalone.heldKeys,
         confirmation,
         namesAgent: standalone.settings.control
           ? undefined

@@ -1,0 +1,176 @@
+// `flyball run --hold-keys`: takes the providers' API keys out of the command's environment, for its sidecar to hold.
+
+import { randomBytes } from 'node:crypto';
+import { type NamedUpstreams, providersBeside } from '../../lib/agent-env/base-urls.ts';
+import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
+import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
+import type { HeldKey } from '../../sidecar/upstream/held-keys.ts';
+import { MIN_UNIQUE_LENGTH } from '../../sidecar/upstream/keyed-dispatcher.ts';
+import { isKey } from '../../sidecar/upstream/provider-key.ts';
+import type { CaptureMode } from '../capture/capture-setting.ts';
+import { ownUpstreams } from '../serve/environment.ts';
+import type { Remarks } from './command-setup.ts';
+import { readEnvFiles } from './env-files.ts';
+
+/** By provider, the variables that some clients read instead of its `keyVariable`. */
+const OTHER_KEY_VARIABLES: Readonly<Record<string, readonly string[]>> = {
+  openai: ['CODEX_API_KEY'],
+  anthropic: ['ANTHROPIC_AUTH_TOKEN'],
+  gemini: ['GOOGLE_API_KEY', 'GOOGLE_GENERATIVE_AI_API_KEY'],
+  azure: ['AZURE_API_KEY'],
+};
+
+/** Matches the names of other credentials that can probably pay for calls. */
+const OTHER_CREDENTIAL = /_(?:API_?KEY|ADMIN_KEY|O?AUTH_TOKEN)$|^AWS_SECRET_ACCESS_KEY$/;
+
+const MAX_NAMES_LENGTH = 400;
+
+export type KeyHolding =
+  | {
+      readonly kind: 'held';
+      readonly keys: readonly HeldKey[];
+      /** The user's environment, with a placeholder wherever it had one of the keys. */
+      readonly env: NodeJS.ProcessEnv;
+      /** Says which keys are held, and which ones the command can still read or cannot use. */
+      describe(capture: CaptureMode): Remarks;
+    }
+  | { readonly kind: 'invalid'; readonly problem: string };
+
+type KeyVariable = { readonly variable: string; readonly providers: readonly Provider[] };
+
+/** Finds the keys in `env`. No message contains a value. */
+export function holdKeys(
+  words: readonly string[],
+  env: NodeJS.ProcessEnv,
+  named: NamedUpstreams | undefined,
+): KeyHolding {
+  const known = findKeyVariables(named);
+  const found = known
+    .map((each) => ({ ...each, key: env[each.variable]?.trim() ?? '' }))
+    .filter(({ key }) => isSecret(key));
+  const invalid = found.find(({ key }) => !isKey(key));
+  if (invalid !== undefined) {
+    const problem = `${invalid.variable} must contain only the API key, as one word of ASCII, or be unset`;
+    return { kind: 'invalid', problem: problem + oddCharacterHint(invalid.key) };
+  }
+  const placeholders = new Map(found.map(({ key }) => [key, createPlaceholder()]));
+  const held = found.map((each) => ({ ...each, placeholder: placeholders.get(each.key) ?? '' }));
+  const hidden = {
+    ...withoutCopies(env, placeholders),
+    ...Object.fromEntries(held.map(({ variable, placeholder }) => [variable, placeholder])),
+  };
+  return {
+    kind: 'held',
+    keys: held.map(({ key, placeholder, providers }) => ({
+      key,
+      placeholder,
+      providers: providers.map(({ name }) => name),
+    })),
+    env: hidden,
+    describe: (capture) => ({
+      notes: held.length === 0 ? [] : [`the sidecar holds ${listOf(held)}; the command gets placeholders`],
+      warnings: [
+        ...(held.length === 0 ? ['--hold-keys found no provider API key in the environment'] : []),
+        ...held.flatMap((each) => warnIfUnusable(each, { env, named, capture })),
+        ...warnAboutOtherCredentials(hidden),
+        ...warnAboutFiles(words, env, known),
+      ],
+    }),
+  };
+}
+
+/** Every variable from which a provider's key is read. Several providers may share one. */
+function findKeyVariables(named: NamedUpstreams | undefined): readonly KeyVariable[] {
+  const pairs = providersBeside(PROVIDERS, named).flatMap((provider) =>
+    [provider.keyVariable ?? [], OTHER_KEY_VARIABLES[provider.name] ?? []]
+      .flat()
+      .map((variable) => ({ variable, provider })),
+  );
+  return [...Map.groupBy(pairs, ({ variable }) => variable)].map(([variable, group]) => ({
+    variable,
+    providers: group.map(({ provider }) => provider),
+  }));
+}
+
+/** False for the placeholder of an outer run or of a pod, whose sidecar must still receive it. */
+function isSecret(value: unknown): boolean {
+  return typeof value === 'string' && value !== '' && !value.endsWith(KEY_PLACEHOLDER);
+}
+
+/**
+ * It is random because other users of the machine can reach the sidecar's port. Its last 20 characters are constant
+ * because Claude Code remembers an approved key by them.
+ */
+function createPlaceholder(): string {
+  return `${randomBytes(16).toString('hex')}-${KEY_PLACEHOLDER}`;
+}
+
+/** Replaces the keys inside all values. A short key, such as `none`, may be an ordinary word there. */
+function withoutCopies(env: NodeJS.ProcessEnv, placeholders: ReadonlyMap<string, string>): NodeJS.ProcessEnv {
+  const unique = [...placeholders]
+    .filter(([key]) => key.length >= MIN_UNIQUE_LENGTH)
+    .toSorted(([a], [b]) => b.length - a.length);
+  return Object.fromEntries(
+    Object.entries(env).map(([name, value]) => [
+      name,
+      unique.reduce((text, [key, placeholder]) => text?.replaceAll(key, placeholder), value),
+    ]),
+  );
+}
+
+function warnIfUnusable(
+  { variable, providers }: KeyVariable,
+  {
+    env,
+    named,
+    capture,
+  }: {
+    readonly env: NodeJS.ProcessEnv;
+    readonly named: NamedUpstreams | undefined;
+    readonly capture: CaptureMode;
+  },
+): string[] {
+  if (providers.some(({ name }) => named?.has(name))) return [];
+  const own = ownUpstreams(env);
+  const reached = providers.filter(({ name, baseUrlVariables, isSigned }) => {
+    const hasUrl = own.kind === 'found' && own.urls.has(name);
+    // Capture knows the regional endpoints of AWS.
+    return capture === 'off' ? hasUrl && baseUrlVariables.length > 0 : hasUrl || isSigned;
+  });
+  const [first] = providers;
+  if (reached.length > 0 || first === undefined) return [];
+  const cause =
+    first.url === undefined
+      ? `its address is unknown: give --upstream ${first.name}=${first.name}+URL`
+      : `only capture reaches ${first.name}: remove --capture off`;
+  return [`calls with ${variable} will be rejected, because ${cause}`];
+}
+
+function warnAboutOtherCredentials(env: NodeJS.ProcessEnv): string[] {
+  const others = Object.entries(withoutNoticeSecrets(env))
+    .filter(([variable, value]) => OTHER_CREDENTIAL.test(variable) && isSecret(value))
+    .map(([variable]) => ({ variable }));
+  return others.length === 0
+    ? []
+    : [`--hold-keys does not cover ${listOf(others)}: unset what the command does not need`];
+}
+
+function warnAboutFiles(
+  words: readonly string[],
+  env: NodeJS.ProcessEnv,
+  known: readonly KeyVariable[],
+): string[] {
+  return readEnvFiles(words, env).flatMap(({ path, variables }) => {
+    const inFile = known.filter(({ variable }) => isSecret(variables[variable]));
+    return inFile.length === 0
+      ? []
+      : `the command can still read ${listOf(inFile)} in ${path}: move keys from that file to the environment`;
+  });
+}
+
+function listOf(variables: readonly Pick<KeyVariable, 'variable'>[]): string {
+  return toPrintable(variables.map(({ variable }) => variable).join(', '), MAX_NAMES_LENGTH);
+}

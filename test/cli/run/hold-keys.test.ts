@@ -1,0 +1,119 @@
+import { expect, it } from 'vitest';
+import { holdKeys } from '../../../cli/run/hold-keys.ts';
+import { ownUpstreams } from '../../../cli/serve/environment.ts';
+import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
+import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
+import { CapturedHosts } from '../../../sidecar/front-ends/capture/captured-hosts.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { KeyedDispatcher } from '../../../sidecar/upstream/keyed-dispatcher.ts';
+import { openUpstreams, withHeldKeys } from '../../../sidecar/upstream/upstream-table.ts';
+import { defaultSettings } from '../../sidecar/defaults.ts';
+import { SILENT } from '../../silent-log.ts';
+import { folderOf } from '../../temporary-folder.ts';
+
+const KEY = 'sk-0123456789abcdefghij';
+
+function hold(env: NodeJS.ProcessEnv, named?: NamedUpstreams, words = ['agent']) {
+  const held = holdKeys(words, env, named);
+  if (held.kind === 'invalid') throw new Error(held.problem);
+  return held;
+}
+
+it('the key variable of every provider gets a placeholder', () => {
+  const variables = PROVIDERS.flatMap(({ keyVariable }) => keyVariable ?? []);
+  const { env } = hold(Object.fromEntries(variables.map((name) => [name, `key-of-${name}`])));
+  expect(variables.filter((name) => !env[name]?.endsWith(KEY_PLACEHOLDER))).toEqual([]);
+});
+
+it('copies of a key are replaced too, unless it is as short as a word', () => {
+  const { env } = hold({
+    OPENAI_API_KEY: `${KEY}\n`,
+    COPY: KEY,
+    CONFIG: `{"key":"${KEY}"}`,
+    VLLM_API_KEY: 'none',
+    COLOR: 'none',
+  });
+  const placeholder = env.OPENAI_API_KEY;
+  expect(env).toEqual({
+    OPENAI_API_KEY: expect.stringContaining(KEY_PLACEHOLDER),
+    COPY: placeholder,
+    CONFIG: `{"key":"${placeholder}"}`,
+    VLLM_API_KEY: expect.stringContaining(KEY_PLACEHOLDER),
+    COLOR: 'none',
+  });
+});
+
+it('each run has placeholders of its own, and leaves those of an outer run unchanged', () => {
+  const [outer, other] = [hold({ OPENAI_API_KEY: KEY }).env, hold({ OPENAI_API_KEY: KEY }).env];
+  expect(outer).not.toEqual(other);
+  expect(hold(outer)).toMatchObject({ env: outer, keys: [] });
+});
+
+it('a value that cannot be sent in a header is rejected without being quoted', () => {
+  expect(holdKeys(['agent'], { GROQ_API_KEY: `${KEY}\r\nx: y` }, undefined)).toEqual({
+    kind: 'invalid',
+    problem: expect.stringMatching(/^GROQ_API_KEY must contain only the API key(?!.*sk-)/),
+  });
+});
+
+it.each([
+  [{}, 'hooks', /found no provider API key/],
+  [
+    { AZURE_OPENAI_API_KEY: KEY },
+    'hooks',
+    /AZURE_OPENAI_API_KEY will be rejected.*--upstream azure=azure\+URL/,
+  ],
+  [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, 'off', /AWS_BEARER_TOKEN_BEDROCK will be rejected/],
+  [
+    { OPENAI_API_KEY: KEY, ACME_API_KEY: 'other', COPY_API_KEY: KEY },
+    'hooks',
+    /does not cover ACME_API_KEY:/,
+  ],
+] as const)('with %j and capture %s, it warns: %s', (env, capture, warning) => {
+  expect(hold(env).describe(capture).warnings).toEqual([expect.stringMatching(warning)]);
+});
+
+it('a key in an env file is reported', () => {
+  const file = folderOf({ 'a.env': `GROQ_API_KEY=${KEY}\n` }).pathOf('a.env');
+  const held = hold({ OPENAI_API_KEY: KEY }, undefined, ['node', `--env-file=${file}`, 'agent.js']);
+  expect(held.describe('hooks').warnings).toEqual([expect.stringContaining(`GROQ_API_KEY in ${file}`)]);
+});
+
+const CALLS = [
+  'https://api.openai.com/v1/chat/completions',
+  'https://api.groq.com/openai/v1/chat/completions',
+  'https://gateway.test/mine/v1/chat/completions',
+  'https://gateway.test/theirs/v1/chat/completions',
+  'https://acme.openai.azure.com/openai/v1/chat/completions',
+  'https://theirs.openai.azure.com/openai/v1/chat/completions',
+  'https://bedrock-runtime.eu-west-1.amazonaws.com/model/m/converse',
+  'https://ollama.com/v1/chat/completions',
+  'http://127.0.0.1:11434/v1/chat/completions',
+];
+
+it.each([
+  [{ OPENAI_API_KEY: KEY }, ['https://api.openai.com/']],
+  [{ OPENAI_API_KEY: KEY, OPENAI_BASE_URL: 'https://gateway.test/mine/v1' }, ['https://gateway.test/mine/']],
+  [{ GROQ_API_KEY: KEY, OPENAI_BASE_URL: 'https://api.groq.com/openai/v1' }, ['https://api.groq.com/']],
+  [
+    { AZURE_API_KEY: KEY, AZURE_API_BASE: 'https://acme.openai.azure.com' },
+    ['https://acme.openai.azure.com/'],
+  ],
+  [{ AZURE_API_KEY: KEY }, []],
+  [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, ['https://bedrock-runtime.']],
+  [{ OLLAMA_API_KEY: KEY }, ['https://ollama.com/']],
+])('with %j, only captured calls to %j get the key', (env, expected) => {
+  const upstreams = new Map([
+    ['theirs', Object.assign(new URL('https://gateway.test/theirs/v1'), { api: 'openai' })],
+  ]);
+  const own = ownUpstreams(env);
+  const urls = own.kind === 'found' ? own.urls : new Map();
+  const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, urls, SILENT);
+  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys));
+  const keyed = CALLS.filter((call) => {
+    const { protocol, host, pathname } = new URL(call);
+    const place = hosts.find(protocol === 'http:' ? 'http' : 'https', host)?.find('POST', pathname);
+    return place?.upstream.dispatcher instanceof KeyedDispatcher;
+  });
+  expect(keyed).toEqual(expected.map((start) => expect.stringContaining(start)));
+});
