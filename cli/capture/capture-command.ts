@@ -1,6 +1,7 @@
 // Sets a command up for capture, and tells the user what is captured and what is not.
 
-import { delimiter } from 'node:path';
+import { mkdirSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { loopbackVariables } from '../../lib/agent-env/base-urls.ts';
 import {
   bundleFile,
@@ -20,6 +21,7 @@ import type { Terminal } from '../command/command.ts';
 import { findSystemRoots, hasSocksProxy, proxyOf } from './capture-setting.ts';
 import type { CommandPlan } from './command-plan.ts';
 import { findNpmNodeOptions, type Runtime } from './command-runtime.ts';
+import { MODEL_PATH } from './model-paths.ts';
 import { openHookFolder } from './temporary-hook-folder.ts';
 
 export type CommandCapture = {
@@ -30,6 +32,8 @@ export type CommandCapture = {
   /** Each is one sentence. */
   readonly notes: readonly string[];
   readonly warnings: readonly string[];
+  /** Where the hooks report other hosts; undefined without hooks. */
+  readonly reportFolder: string | undefined;
   /** Whether the command's calls to this base URL are captured. */
   reaches(url: URL): boolean;
   /** Removes the hook folder. Never throws. */
@@ -47,11 +51,15 @@ const WHY_UNHOOKED: Partial<Record<Runtime, string>> = {
   'unhooked-node': 'Node is started with --permission, or with other NODE_OPTIONS',
 };
 
+/** It is on PYTHONPATH, so its name must not be that of a package. */
+const REPORT_FOLDER = 'host-reports';
+
 const NO_CAPTURE: CommandCapture = {
   mode: 'off',
   variables: {},
   notes: [],
   warnings: [],
+  reportFolder: undefined,
   reaches: () => false,
   remove: () => undefined,
 };
@@ -68,8 +76,15 @@ export function captureCommand(
   const trusted = mode === 'all' ? readTrustedRoots(plan, env) : new Map();
   try {
     const { path, remove } = openHookFolder(
-      (folder) =>
-        writeHookFolder(folder, { ...captured, isProxyOptional: plan.isDefault && !proxyOf(env) }, trusted),
+      (folder) => {
+        const reports = { folder: join(folder, REPORT_FOLDER), modelPath: MODEL_PATH };
+        mkdirSync(reports.folder, { recursive: true, mode: 0o700 });
+        const isProxyOptional = plan.isDefault && !proxyOf(env);
+        return [
+          reports.folder,
+          ...writeHookFolder(folder, { ...captured, isProxyOptional, reports }, trusted),
+        ];
+      },
       (error) => err(`flyball: warning: ${describeUnwritable(error)}\n`),
     );
     return {
@@ -80,6 +95,7 @@ export function captureCommand(
       },
       notes: [NOTES[mode], ...describePlan(plan, mode)],
       warnings: mode === 'all' ? findProxyGaps(plan, env, captured) : findHookGaps(plan, env),
+      reportFolder: join(path, REPORT_FOLDER),
       reaches: (url) => isReached(url, plan, env, captured),
       remove,
     };

@@ -68,6 +68,8 @@ export type GovernorOptions = {
   readonly capture?: StandaloneOptions['capture'];
   /** See StandaloneOptions. */
   readonly heldKeys?: StandaloneOptions['heldKeys'];
+  /** See StandaloneOptions. */
+  readonly matches?: StandaloneOptions['matches'];
 };
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
@@ -150,7 +152,7 @@ async function joinTeam(server: URL, wish: GovernorOptions, agent: string): Prom
 }
 
 async function joinOrStart(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
-  const { settings, terminal, version } = wish;
+  const { settings, terminal, version, capture, heldKeys, matches } = wish;
   const { join: url } = settings;
   if (url !== undefined) return (url.protocol === 'https:' ? joinTeam : joinSidecar)(url, wish, agent);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
@@ -159,25 +161,20 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
   // With a JSON summary a program reads standard error, so no notes are printed.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, saved);
-  const pod = podName({ pod: settings.pod, port: 0 });
+  const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     name: `flyball run of ${agent}`,
     settings,
-    workload: {
-      tenant: settings.namespace,
-      agent,
-      agents: new Set([agent, ...(settings.agents ?? [])]),
-      user: settings.user,
-      pod,
-    },
+    workload,
     ports: portChoices(settings),
     version,
     terminal,
     savesRecords: wish.savesRecords,
-    capture: wish.capture,
-    heldKeys: wish.heldKeys,
+    capture,
+    heldKeys,
+    matches,
     logForm: settings.summary === 'json' ? 'json' : 'text',
-    budgets: budgetFolder({ settings, terminal, version }),
+    budgets: budgetFolder(wish),
     callLimited: (decision) => notes.limited(decision),
   });
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
@@ -189,7 +186,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     kind: 'found',
     origin,
     // The run id is the pod name, so that calls over gRPC belong to the same session.
-    url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
+    url: agentUrl(origin, agent, RUN_ID.test(workload.pod) ? workload.pod : undefined),
     grpcTarget: own.grpcTarget,
     proxy: settings.forwardProxy ? origin : undefined,
     providers: overriddenProviders(terminal.env, settings.upstreams),
@@ -203,6 +200,16 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
       saved.end();
       return own.usage();
     },
+  };
+}
+
+function workloadOf(settings: SidecarSettings, agent: string): StandaloneOptions['workload'] {
+  return {
+    tenant: settings.namespace,
+    agent,
+    agents: new Set([agent, ...(settings.agents ?? [])]),
+    user: settings.user,
+    pod: podName({ pod: settings.pod, port: 0 }),
   };
 }
 

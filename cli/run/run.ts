@@ -4,27 +4,27 @@ import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
 import { MEMBER_SETTINGS, memberProblem } from '../../sidecar/front-ends/team/settings.ts';
-import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { captureCommand } from '../capture/capture-command.ts';
 import { BASE_URLS, CAPTURE, type CaptureMode } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
-import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { describeUnclearProviders } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
+import { PolicyMatches } from '../serve/policy-matches.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
-import { renderSummary, SUMMARY } from '../serve/summary.ts';
+import { SUMMARY } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
-import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
+import { runChild } from './child.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
 import { type Remarks, setUpCommand } from './command-setup.ts';
 import type { KeyHolding } from './hold-keys.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
-import { describeUngoverned } from './ungoverned.ts';
+import { reportEnd } from './run-end.ts';
+import { ContactedHosts } from './summary/contacted-hosts.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -57,6 +57,13 @@ const TABLE = {
     default: 'false',
     doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. It cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/help/troubleshooting.md#hold-the-api-keys.",
   },
+  requireGoverned: {
+    flag: '--require-governed',
+    env: 'FLYBALL_REQUIRE_GOVERNED',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Exit with 1 if COMMAND succeeds, but no call was governed or a call was seen to bypass the sidecar. A bypass is a direct connection to a model provider or a named upstream, or a request that looks like a model call. Other hosts, such as github.com, are only listed. See docs/help/troubleshooting.md#find-bypasses.',
+  },
   open: OPEN,
   confirmation: CONFIRMATION,
   summary: SUMMARY,
@@ -73,7 +80,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'forwardProxy',
   'capture',
   'baseUrls',
-  'holdKeys',
+  'requireGoverned',
   'token',
   'ca',
   'cert',
@@ -87,6 +94,7 @@ export const run: Command<typeof TABLE> = {
   group: 'govern',
   exitCodes: {
     0: 'COMMAND succeeded. Its other exit codes pass through too; 128+N means signal N',
+    1: 'with --require-governed: no call was governed, or one bypassed the sidecar',
     125: 'Flyball failed, and COMMAND was not started',
     126: 'COMMAND is not executable',
     127: 'COMMAND was not found',
@@ -126,6 +134,10 @@ export const run: Command<typeof TABLE> = {
       'flyball run --policies p.yaml --upstream openai=vllm+http://gpu:8000/v1 -- ./agent',
       'a model on your own GPU',
     ],
+    [
+      'flyball run --policies p.yaml --hold-keys --require-governed -- ./agent',
+      'in CI: no call without limits',
+    ],
     ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
   ],
   table: TABLE,
@@ -156,7 +168,8 @@ async function govern(
   const { terminal } = invocation;
   const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
   const { mode } = setup.plan;
-  const capture = mode === 'off' ? undefined : { mode, ...startCertifier() };
+  const [hosts, matches] = [new ContactedHosts(), new PolicyMatches()];
+  const capture = mode === 'off' ? undefined : { mode, observer: hosts, ...startCertifier() };
   const settings = { ...invocation.settings, ...setup.settings };
   const screen = new DrawnTerminal(terminal.err);
   const beside = {
@@ -165,7 +178,7 @@ async function govern(
     alert: (text: string) => screen.alert(text),
   };
   const governor = await findGovernorOf(
-    { ...invocation, settings, terminal: beside, capture, heldKeys: held?.keys },
+    { ...invocation, settings, terminal: beside, capture, heldKeys: held?.keys, matches },
     invocation.rest,
   );
   if (governor.kind === 'none') {
@@ -179,12 +192,22 @@ async function govern(
   const command = setup.finish(governor, captured);
   const remarks = [captured, command, held?.describe(captured.mode) ?? []].flat();
   terminal.err(describeStart({ ...invocation, settings }, governor, captured.mode, remarks));
+  if (captured.reportFolder !== undefined)
+    hosts.startReading(captured.reportFolder, new URL(governor.origin));
   const end = await runChild(command.words, command.env);
+  hosts.stopReading();
   captured.remove();
   const usage = await governor.leave();
   screen.end();
-  terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage, capture: mode }));
-  return exitCodeOf(end);
+  const unmatchedPolicies = governor.sidecar && matches.unmatched();
+  return reportEnd(invocation, {
+    end,
+    heading: governor.heading,
+    usage,
+    capture: mode,
+    hosts,
+    unmatchedPolicies,
+  });
 }
 
 function holdProblem({ settings, given }: RunInvocation): string | undefined {
@@ -243,37 +266,4 @@ function describeStart(
       .map((warning) => `flyball: warning: ${warning}\n`)
       .join('')
   );
-}
-
-function describeEnd(
-  { settings, rest, terminal }: RunInvocation,
-  end: ChildEnd,
-  {
-    heading,
-    usage,
-    capture,
-  }: {
-    readonly heading: string;
-    readonly capture: CaptureMode;
-    readonly usage: readonly UsageRow[] | undefined;
-  },
-): string {
-  if (end.kind === 'not-started') return `flyball run: ${end.problem}\n`;
-  if (usage === undefined) {
-    return 'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
-  }
-  const summary = renderSummary(
-    settings.summary,
-    usage,
-    { heading, exitCode: exitCodeOf(end) },
-    errStyle(terminal),
-  );
-  const command = {
-    words: rest,
-    env: terminal.env,
-    upstreams: settings.upstreams,
-    isJoined: settings.join !== undefined,
-    capture,
-  };
-  return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
 }

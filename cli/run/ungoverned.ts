@@ -8,6 +8,7 @@ import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
 import { findBedrockFix } from '../serve/environment.ts';
+import { countGovernedCalls } from './summary/coverage.ts';
 
 const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
   baseUrlVariables.slice(0, 1),
@@ -39,8 +40,7 @@ type EndedCommand = {
 
 /** Says how to point the agent at the sidecar; '' if any call arrived. */
 export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
-  // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
-  if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
+  if (countGovernedCalls(usage) > 0) return '';
   const { words, env, upstreams, isJoined, capture } = command;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;

@@ -29,6 +29,7 @@ import { describeStop, describeTarget } from '../stops/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
+import type { PolicyMatches } from './policy-matches.ts';
 import { announcePolicies } from './policy-notes.ts';
 import { probeStateFolder } from './state-probe.ts';
 
@@ -61,6 +62,8 @@ export type StandaloneOptions = {
   readonly capture?: SidecarParts['capture'];
   /** See SidecarParts. */
   readonly heldKeys?: SidecarParts['heldKeys'];
+  /** Receives the active policies and every decided call. */
+  readonly matches?: PolicyMatches | undefined;
   /** Takes the event `call-limited`. */
   callLimited?(call: LimitedCall): void;
 };
@@ -101,6 +104,8 @@ async function startOnFreePorts(
     }
     const { load, revision, agent } = event;
     if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
+    if (load.kind === 'loaded')
+      standalone.matches?.loaded(load.policies, agent, standalone.settings.control ? 'cluster' : 'process');
     announce(load, revision, agent);
   };
   let failure: unknown;
@@ -108,10 +113,6 @@ async function startOnFreePorts(
     try {
       const parts: SidecarParts = {
         ...toParts(standalone, upstreams, onEvent),
-        budgets: standalone.budgets,
-        team: standalone.team,
-        capture: standalone.capture,
-        heldKeys: standalone.heldKeys,
         confirmation,
         namesAgent: standalone.settings.control
           ? undefined
@@ -160,7 +161,8 @@ function toParts(
   upstreams: SidecarParts['upstreams'],
   onEvent: OnEvent,
 ): SidecarParts {
-  const { settings, workload, version, terminal, logForm } = standalone;
+  const { settings, workload, version, terminal, logForm, budgets, team, capture, heldKeys, matches } =
+    standalone;
   const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
   return {
     version,
@@ -172,6 +174,11 @@ function toParts(
     stopFolder,
     recordFolder: savesRecords(standalone) ? stopFolder : undefined,
     onEvent,
+    onDecided: matches && ((call) => matches.decided(call)),
+    budgets,
+    team,
+    capture,
+    heldKeys,
   };
 }
 

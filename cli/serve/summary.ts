@@ -16,18 +16,22 @@ export const SUMMARY = {
 /** The values of `--summary`. */
 export type SummaryForm = 'text' | 'json' | 'none';
 
-/** `heading` is printed above the table. `exitCode` is a field of the JSON. */
+/** `heading` is printed above the table. `exitCode` and the entries of `more` are fields of the JSON. */
 export function renderSummary(
   form: SummaryForm,
   usage: readonly UsageRow[],
-  { heading, exitCode }: { readonly heading: string; readonly exitCode: number },
+  {
+    heading,
+    exitCode,
+    more,
+  }: { readonly heading: string; readonly exitCode: number; readonly more?: object },
   style: OutputStyle,
 ): string {
   switch (form) {
     case 'none':
       return '';
     case 'json':
-      return `${JSON.stringify({ exitCode, usage })}\n`;
+      return `${JSON.stringify({ exitCode, usage, ...more })}\n`;
     case 'text':
       return `\nflyball: ${heading}\n${renderUsageTable(usage, style)}`;
   }

@@ -174,7 +174,8 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> 
   return new Map([...sources].map((source) => [source, compileWhen(source)]));
 }
 
-function matches(rule: LimitRule, call: Call): boolean {
+/** Whether the limit applies to the call, apart from its `when` condition. */
+export function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, call.isWrapper ? 'Named' : rule.agentTools))
     return false;
   if (!isInScope(rule, call.tenant)) return false;

@@ -214,7 +214,8 @@ function usageFolder(
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
   const totals = parts.team?.totals;
-  return { decisionLog, historyStorage, totals, namespace: parts.workload.tenant, onEvent: parts.onEvent };
+  const { workload, onEvent, onDecided: decided } = parts;
+  return { decisionLog, historyStorage, totals, namespace: workload.tenant, onEvent, decided };
 }
 
 /**

@@ -14,11 +14,13 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../../transport/http1/head.ts';
 import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-reads.ts';
+import { parseTunnelTarget } from '../forward-proxy/destination.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import type { CaptureCertificates } from './captured.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
 import { type CapturedRequests, parseProxyTarget } from './captured-requests.ts';
 import { isHelloComplete, offersOnlyHttp2 } from './client-hello.ts';
+import type { HostObserver } from './host-sighting.ts';
 import { toServerOptions } from './server-certificates.ts';
 
 /** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
@@ -41,6 +43,7 @@ export type CapturePortOptions = {
   readonly passGrpc: ((socket: Socket, target: string, hello: Buffer) => void) | undefined;
   /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
   isOwnHost(authority: string): boolean;
+  readonly observer: HostObserver | undefined;
   readonly log: Pick<Log, 'warn'>;
 };
 
@@ -132,9 +135,11 @@ export class CapturePort {
   }
 
   #open(socket: Socket, hello: Buffer, tunnel = ''): void {
-    const { hosts, passGrpc } = this.#options;
+    const { hosts, passGrpc, observer } = this.#options;
     if (passGrpc !== undefined && hosts.find('https', tunnel)?.hasGrpc && offersOnlyHttp2(hello)) {
       this.#warnOnce(GRPC, tunnel);
+      const { host = '', port = 0 } = parseTunnelTarget(tunnel) ?? {};
+      observer?.seen({ host, port, bypass: { warning: GRPC } });
       passGrpc(socket, tunnel, hello);
       return;
     }

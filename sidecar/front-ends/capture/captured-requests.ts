@@ -5,9 +5,12 @@ import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { parseTarget } from '../../upstream/target.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { ForwardFrontEnd, ForwardPort } from '../http/forward-front-end.ts';
 import { unknownRoute } from '../http/http-denials.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
+import type { HostObserver } from './host-sighting.ts';
 import { type PassingPort, passOn } from './passed-request.ts';
 
 /** Who takes the calls among the requests. */
@@ -15,6 +18,8 @@ export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
 /** Called for each request at a provider that is forwarded uncounted although it might call a model. */
 export type UnknownRequestListener = (host: string, path: string) => void;
+
+type Listeners = { readonly onUnknown: UnknownRequestListener; readonly observer?: HostObserver | undefined };
 
 type Scheme = 'http' | 'https';
 
@@ -38,15 +43,15 @@ export class CapturedRequests implements ForwardFrontEnd {
   readonly #scheme: Scheme;
   readonly #hosts: CapturedHosts;
   readonly #providers: readonly Provider[];
-  readonly #onUnknown: UnknownRequestListener;
+  readonly #listeners: Listeners;
 
   constructor(
     scheme: Scheme,
     hosts: CapturedHosts,
     providers: readonly Provider[],
-    onUnknown: UnknownRequestListener,
+    listeners: Listeners,
   ) {
-    this.#onUnknown = onUnknown;
+    this.#listeners = listeners;
     this.#scheme = scheme;
     this.#hosts = hosts;
     this.#providers = providers;
@@ -65,9 +70,9 @@ export class CapturedRequests implements ForwardFrontEnd {
     const [path = ''] = url.split('?', 1);
     const place = host.find(method, path);
     if (typeof place === 'string') {
-      if (place === 'unknown') this.#onUnknown(host.whole.name, path);
+      if (place === 'unknown') this.#listeners.onUnknown(host.whole.name, path);
       if (AMBIGUOUS.test(path)) port.deny(messages, malformed('The path can be read in several ways.'));
-      else passOn(messages, host.whole, port);
+      else this.#passOn(messages, host.whole, port);
       return true;
     }
     const { upstream, rest } = place;
@@ -92,6 +97,15 @@ export class CapturedRequests implements ForwardFrontEnd {
       isForHttp2 ? host.overHttp2(upstream) : upstream,
     );
     return true;
+  }
+
+  /** The observer sees each POST, because a model may be served at a path that no upstream covers. */
+  #passOn(messages: Messages, host: Upstream, port: CapturedCalls): void {
+    const { method, target } = messages.request;
+    const posted = method === 'POST' ? URL.parse(host.origin + target) : null;
+    if (posted !== null)
+      this.#listeners.observer?.seen({ host: hostOf(posted), port: portOf(posted), posted, isCaptured: true });
+    passOn(messages, host, port);
   }
 }
 

@@ -1,5 +1,7 @@
 // What a program asks of capture, and what it gets.
 
+import type { HostObserver } from './host-sighting.ts';
+
 /** A server certificate in PEM, and the DNS names that it is valid for. */
 export type ServerCertificate = { readonly names: readonly string[]; readonly cert: string };
 
@@ -15,6 +17,8 @@ export type CaptureWish = {
   readonly mode: 'hooks' | 'all';
   /** Resolves to the certificates for these DNS names. A host that they do not cover is not captured. */
   certify(names: readonly string[]): Promise<CaptureCertificates>;
+  /** Receives the connections and requests that are not governed. */
+  readonly observer?: HostObserver | undefined;
 };
 
 /** What leads an agent's connections to the sidecar. */

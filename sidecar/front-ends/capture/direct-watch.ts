@@ -1,16 +1,18 @@
-// Notices on Linux when a descendant of this process is connected to a model host, and so has escaped the capture.
+// Notices on Linux when a descendant of this process is connected to a host without the sidecar.
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { defaultOrigin } from '../../../core/providers/catalog.ts';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
-import { AddressMatcher, SYSTEM_NAMES } from '../../observe/bypass/address-matcher.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
+import { AddressMatcher, type JudgedSighting, SYSTEM_NAMES } from '../../observe/bypass/address-matcher.ts';
 import { type Destination, toPodRoutes } from '../../observe/bypass/destinations.ts';
-import type { TcpEndpoint } from '../../observe/bypass/endpoint.ts';
+import { endpointOf, type TcpEndpoint } from '../../observe/bypass/endpoint.ts';
 import { readSocketTable } from '../../observe/bypass/socket-table.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
+import type { HostObserver } from './host-sighting.ts';
 
 /** A model's answer takes longer, and most clients keep their connection after it. */
 const PAUSE_MS = 250;
@@ -23,6 +25,7 @@ export type DirectWatchOptions = {
   readonly destinations: readonly Destination[];
   /** The constant text of the warning. */
   readonly warning: string;
+  readonly observer: HostObserver | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
 };
@@ -58,29 +61,32 @@ export function toWatched(
   return [...destinations, ...byHost.values()];
 }
 
-/** Warns once for each upstream. Returns a function that ends the watch. */
-export function watchDirectCalls({ destinations, warning, clock, log }: DirectWatchOptions): () => void {
+/** Warns once for each upstream, and reports every other host to the observer. Returns a function that ends the watch. */
+export function watchDirectCalls(options: DirectWatchOptions): () => void {
+  const { destinations, warning, observer, clock, log } = options;
   // Most runs never need it, and it takes memory.
   let matcher: AddressMatcher | undefined;
   const ports = new Set(destinations.map(({ port }) => port));
   const named = new Set<string>();
   let timer: NodeJS.Timeout | undefined;
-  const warnOf = async (pid: string, remotes: readonly TcpEndpoint[]): Promise<void> => {
-    matcher ??= new AddressMatcher(destinations, SYSTEM_NAMES, clock);
-    for (const { upstream, address } of await matcher.judge(remotes)) {
-      const name = (await readFile(`/proc/${pid}/comm`, 'utf8')).trim();
-      if (timer === undefined || named.has(upstream) || clientOfWord(name)?.alsoConnectsTo === upstream)
-        continue;
-      named.add(upstream);
-      log.warn(warning, { name, upstream, address });
-    }
+  const reportBypass = (program: string, { upstream, address }: JudgedSighting): void => {
+    if (timer === undefined || clientOfWord(program)?.alsoConnectsTo === upstream) return;
+    const { address: host, port } = endpointOf(new URL(`http://${address}`));
+    observer?.seen({ host, port, program, bypass: { upstream, warning } });
+    if (!named.has(upstream)) log.warn(warning, { name: program, upstream, address });
+    named.add(upstream);
   };
   const scan = async (): Promise<void> => {
     const startMs = clock.nowMs();
-    const connections = await findConnections(ports).catch(() => []);
+    const connections = await findConnections(ports, observer).catch(() => []);
     const pauseMs = Math.max(PAUSE_MS, PAUSE_FACTOR * (clock.nowMs() - startMs));
-    // A process may end at any moment.
-    for (const [pid, remotes] of connections) await warnOf(pid, remotes).catch(() => undefined);
+    // Reported before the DNS lookups, because the run may end during them.
+    for (const { program, remotes } of connections)
+      for (const { address, port } of remotes) observer?.seen({ host: address, port, program });
+    for (const { program, remotes } of connections) {
+      matcher ??= new AddressMatcher(destinations, SYSTEM_NAMES, clock);
+      for (const sighting of await matcher.judge(remotes)) reportBypass(program, sighting);
+    }
     if (timer !== undefined) timer = setTimeout(scan, Math.min(pauseMs, LONGEST_PAUSE_MS)).unref();
   };
   timer = setTimeout(scan, PAUSE_MS).unref();
@@ -90,16 +96,29 @@ export function watchDirectCalls({ destinations, warning, clock, log }: DirectWa
   };
 }
 
-/** Each descendant that is connected to one of these ports, with where it is connected. */
+type Connections = { readonly program: string; readonly remotes: readonly TcpEndpoint[] };
+
+/**
+ * The outgoing connections of each descendant to other machines, and to these ports of this one. Those that its hooks
+ * have reported are left out: the hooks know a host's name, whereas many hosts may share its address.
+ */
 async function findConnections(
   ports: ReadonlySet<number>,
-): Promise<readonly (readonly [string, TcpEndpoint[]])[]> {
-  const sockets = await readSocketTable('/proc/net', (state, _, port) => state === 'open' && ports.has(port));
-  const found: [string, TcpEndpoint[]][] = [];
+  observer: HostObserver | undefined,
+): Promise<readonly Connections[]> {
+  const table = await readSocketTable('/proc/net', (state) => state !== 'closed');
+  const served = new Set(table.filter(({ state }) => state === 'listening').map(({ local }) => local.port));
+  const sockets = table.filter(
+    ({ local, remote }) => !served.has(local.port) && (ports.has(remote.port) || !isLoopback(remote.address)),
+  );
+  const found: Connections[] = [];
   for (const pid of sockets.length === 0 ? [] : await descendantsOf(String(process.pid))) {
     const inodes = await socketsOf(pid);
-    const remotes = sockets.filter(({ inode }) => inodes.has(inode)).map(({ remote }) => remote);
-    if (remotes.length > 0) found.push([pid, remotes]);
+    const remotes = sockets.filter(({ inode }) => inodes.has(inode)).map(({ remote }) => remote).filter(({ address }) => !observer?.isReported(pid, address));
+    if (remotes.length === 0) continue;
+    // A process may end at any moment.
+    const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'unknown');
+    found.push({ program: name.trim(), remotes });
   }
   return found;
 }

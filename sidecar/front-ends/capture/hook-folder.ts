@@ -17,6 +17,8 @@ export type TrustedRoots = ReadonlyMap<TrustVariable | 'java', readonly string[]
 type HookOptions = {
   /** The user has neither a proxy nor asked for ours, so a test runner may do without it. */
   readonly isProxyOptional?: boolean;
+  /** Where the hooks report the hosts that they do not capture, and the pattern of the paths that they report. */
+  readonly reports?: { readonly folder: string; readonly modelPath: string };
 };
 
 /**
@@ -25,13 +27,13 @@ type HookOptions = {
  */
 export function writeHookFolder(
   folder: string,
-  { port, ca, names, addresses, isGeminiUsual, isProxyOptional }: Captured & HookOptions,
+  { port, ca, names, addresses, isGeminiUsual, isProxyOptional, reports }: Captured & HookOptions,
   trusted: TrustedRoots,
 ): readonly string[] {
   const files = new Map<string, string | Buffer>([
     [
       join(folder, 'capture.json'),
-      JSON.stringify({ port, ca, names, addresses, isGeminiUsual, isProxyOptional }),
+      JSON.stringify({ port, ca, names, addresses, isGeminiUsual, isProxyOptional, reports }),
     ],
     ...HOOKS.map((name) => [join(folder, name), readFileSync(join(HOOK_SOURCES, name))] as const),
   ]);

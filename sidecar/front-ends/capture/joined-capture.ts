@@ -18,11 +18,12 @@ import { FAULTS, type Messages, type RequestHandler } from '../../transport/http
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
 import { toUpstreamOptions } from '../../upstream/upstream-table.ts';
-import { hostOf } from '../forward-proxy/destination.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import { toRelayDenial } from '../http/denial-format.ts';
 import { isSigned } from '../http/signed-requests.ts';
 import type { CaptureWish } from './captured.ts';
 import type { CapturedCalls, CapturedRequests } from './captured-requests.ts';
+import type { HostObserver } from './host-sighting.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';
 import { toOwnProxy } from './other-hosts.ts';
 import { passOn, passToSidecar } from './passed-request.ts';
@@ -57,7 +58,7 @@ export async function openJoinedCapture(
   { settings, clock, log }: JoinedContext,
 ): ReturnType<typeof openCapture> {
   const options = toUpstreamOptions(settings, log);
-  const calls = new JoinedCalls(joined, options, settings.userTokenHeader, log);
+  const calls = new JoinedCalls(joined, options, settings.userTokenHeader, { log, observer: wish.observer });
   const server = new HttpServer(calls.toHandler(undefined), BOUNDS);
   const captured = await openCapture(wish, {
     table: { upstreams: calls.upstreams, providers: PROVIDERS, options },
@@ -76,13 +77,14 @@ class JoinedCalls implements CapturedCalls {
   readonly #catalog: ReadonlyMap<string, string>;
   readonly #sidecar: Upstream;
   readonly #log: Pick<Log, 'warn'>;
+  readonly #observer: HostObserver | undefined;
   readonly #named = new Set<string>();
 
   constructor(
     joined: JoinedSidecarAddress,
     options: UpstreamOptions,
     header: string,
-    log: Pick<Log, 'warn'>,
+    { log, observer }: Pick<CaptureContext, 'log'> & Pick<CaptureWish, 'observer'>,
   ) {
     this.#sidecar = createUpstream('sidecar', joined.url, OTHER_SERVICE, { ...options, proxy: undefined });
     const { dispatcher } = this.#sidecar;
@@ -100,6 +102,7 @@ class JoinedCalls implements CapturedCalls {
     );
     this.context = { callers: { userTokens: { header } } };
     this.#log = log;
+    this.#observer = observer;
   }
 
   toHandler(requests: Pick<CapturedRequests, 'serve'> | undefined): RequestHandler {
@@ -143,5 +146,7 @@ class JoinedCalls implements CapturedCalls {
     if (this.#named.has(origin) || this.#named.size >= MAX_NAMED_HOSTS) return;
     this.#named.add(origin);
     this.#log.warn(warning, { upstream: name, address: origin });
+    const url = new URL(origin);
+    this.#observer?.seen({ host: hostOf(url), port: portOf(url), bypass: { upstream: name, warning } });
   }
 }

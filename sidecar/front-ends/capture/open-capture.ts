@@ -12,7 +12,7 @@ import type { Captured, CaptureWish } from './captured.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests, type UnknownRequestListener } from './captured-requests.ts';
 import { toWatched, watchDirectCalls } from './direct-watch.ts';
-import { toAcceptedTunnels, toOwnProxy, toTunnels } from './other-hosts.ts';
+import { observed, toAcceptedTunnels, toOwnProxy, toTunnels } from './other-hosts.ts';
 
 export type CaptureContext = {
   readonly table: HostSources;
@@ -36,7 +36,7 @@ const MAX_LISTED_HOSTS = 10;
 
 /** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
 export async function openCapture(
-  { mode, certify }: CaptureWish,
+  { mode, certify, observer }: CaptureWish,
   { table, proxy, ownProxy, clock, log }: CaptureContext,
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
@@ -50,26 +50,29 @@ export async function openCapture(
     hosts.exclude(lacking);
     log.warn('these hosts are not captured until the pod is replaced', { address: summarize(lacking) });
   }
-  const onUnknown = warnOncePerHost(log);
+  const listeners = { onUnknown: warnOncePerHost(log), observer };
   const hop = ownProxy?.url ?? toPlainHop(options.proxy);
+  const others = mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop);
   const server = new CapturePort({
     hosts,
     certificates,
     proxy,
     requests: {
-      http: new CapturedRequests('http', hosts, table.providers, onUnknown),
-      https: new CapturedRequests('https', hosts, table.providers, onUnknown),
+      http: new CapturedRequests('http', hosts, table.providers, listeners),
+      https: new CapturedRequests('https', hosts, table.providers, listeners),
     },
-    others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
+    others: ownProxy?.take ?? observed(others, observer),
     passGrpc: ownProxy === undefined ? toAcceptedTunnels(options) : undefined,
     isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),
+    observer,
     log,
   });
   const port = await server.listen(portInPod ?? 0);
+  const watch = { warning: DIRECT[mode], observer, clock, log };
   // A pod has a watch of its own: sidecar/observe/bypass/.
   const endWatch =
     process.platform === 'linux' && portInPod === undefined
-      ? watchDirectCalls({ destinations: toWatched(table, process.env), warning: DIRECT[mode], clock, log })
+      ? watchDirectCalls({ ...watch, destinations: toWatched(table, process.env) })
       : undefined;
   return {
     mode,

@@ -13,8 +13,22 @@ import {
 import { dial, nextHopOf } from '../forward-proxy/next-hop.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import type { CapturePortOptions, Others } from './capture-port.ts';
+import type { HostObserver } from './host-sighting.ts';
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\nconnection: close\r\n\r\n';
+
+/** Reports the host that each connection asks for, and then passes the connection on. */
+export function observed(others: Others, observer: HostObserver | undefined): Others {
+  if (observer === undefined) return others;
+  return (near, opening) => {
+    const { method, target = '' } = opening.request ?? {};
+    const destination =
+      method === 'CONNECT' ? parseTunnelTarget(target) : parseAbsoluteTarget(target)?.destination;
+    const posted = (method === 'POST' && URL.parse(target)) || undefined;
+    if (destination !== undefined) observer.seen({ host: destination.host, port: destination.port, posted });
+    others(near, opening);
+  };
+}
 
 /** Hands each connection to the user's proxy as it came, so that every kind of sign-in works. */
 export function toOwnProxy(hop: URL | undefined): Others {

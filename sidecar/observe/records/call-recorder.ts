@@ -46,6 +46,8 @@ export type RecorderContext = {
   warned(warning: Warning): void;
   /** Called for each limited call. Must not throw. */
   limited(call: LimitedCall): void;
+  /** Called for each allowed or denied call. Must not throw. */
+  decided?: ((call: Call) => void) | undefined;
   /** Called for each allowed call. Must not throw. */
   allowed?: ((call: Call) => void) | undefined;
   /** The priorities of this process's agents. */
@@ -139,6 +141,7 @@ function recordDecision(
   countDecision(records.metrics, decided, { denial, outcome, binding });
   records.totals.decided(call, decided.denial?.class, waited.heldMs);
   records.history.decided(decided, wallMs, binding);
+  records.decided?.(call);
   if (decided.denial === undefined) records.allowed?.(call);
   if (denial !== undefined) {
     const { id, shadow } = decided;

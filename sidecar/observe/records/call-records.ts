@@ -54,6 +54,7 @@ export type CallRecordsContext = {
   readonly lifecycle: Lifecycle;
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
+  readonly decided?: RecorderContext['decided'];
   readonly allowed: RecorderContext['allowed'];
   readonly onEvent: OnEvent;
 };
@@ -94,6 +95,7 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     tightest: (chain) => governor.views.tightest(chain),
     warnings: (chain) => governor.views.warnings(chain),
     warned: (warning) => onEvent({ kind: 'limit-warning', warning }),
+    decided: context.decided,
     allowed: context.allowed,
     limited: (call) => onEvent({ kind: 'call-limited', call }),
   });

@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import type { Coverage } from '../../../cli/run/summary/coverage.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';
@@ -31,8 +32,11 @@ async function run(command: readonly string[], env: object, flags: readonly stri
   const inside = [process.execPath, `${HERE}/run-in-namespace.ts`, JSON.stringify({ words, env })];
   const { stdout } = await promisify(execFile)(process.execPath, [`${HERE}/namespace.ts`, ...inside]);
   const ended = JSON.parse(stdout) as { out: string; err: string; served: number; seen: string[] };
-  const usage: UsageRow[] = JSON.parse(/\{"exitCode".*/.exec(ended.err)?.[0] ?? ended.err).usage;
-  return { ...ended, usage, counted: usage.reduce((sum, { admitted }) => sum + admitted, 0) };
+  const summary: Coverage & { usage: UsageRow[] } = JSON.parse(
+    /\{"exitCode".*/.exec(ended.err)?.[0] ?? ended.err,
+  );
+  const { usage } = summary;
+  return { ...ended, ...summary, counted: usage.reduce((sum, { admitted }) => sum + admitted, 0) };
 }
 
 it("no call of Python's SDKs goes past, under a company's CA and the user's own sitecustomize", async () => {
@@ -158,8 +162,49 @@ it('a program that escapes the hooks is named while it runs', async () => {
   const connect =
     'import socket, sys; s = socket.create_connection(("api.openai.com", 443)); sys.stdin.read()';
   const untilNamed = 'until grep -q "past every limit" "$SAID"; do sleep 0.1; done';
-  const { err } = await run(['sh', '-c', `(${untilNamed}) | "$0" -I -c '${connect}'`, PYTHON[0] ?? ''], {});
+  const { err, bypasses } = await run(
+    ['sh', '-c', `(${untilNamed}) | "$0" -I -c '${connect}'`, PYTHON[0] ?? ''],
+    {},
+  );
   expect(err).toMatch(/"name":"python","upstream":"openai".*past every limit.*--capture all/);
+  expect(bypasses).toMatchObject([{ host: PUBLIC_ADDRESS, upstream: 'openai', program: 'python' }]);
+});
+
+it("the summary names the hosts of Python's clients and of a program behind the proxy", async () => {
+  const script = `import httpx, openai, requests
+openai.OpenAI(base_url="https://gateway.test/api/v1", api_key="key").chat.completions.create(**${BODY})
+requests.post("https://tools.test/v1/messages")
+httpx.get("https://other.test/v1/chat/completions")`;
+  const env = { SSL_CERT_FILE: '$CA', REQUESTS_CA_BUNDLE: '$CA' };
+  const [python, curl] = await Promise.all([
+    run([PYTHON[0] ?? '', '-c', script], env),
+    run(['curl', '-s', 'https://other.test/a'], env, ['--capture', 'all']),
+  ]);
+  expect(python.bypasses.map(({ hint }) => hint.replace(/.*--upstream /, ''))).toEqual([
+    'gateway=openai+https://gateway.test/api/v1',
+    'tools=anthropic+https://tools.test',
+  ]);
+  for (const { otherHosts } of [python, curl]) expect(otherHosts).toMatchObject([{ host: 'other.test' }]);
+});
+
+it("the socket watch lists an unhooked program, and does not mistake a hooked one for a provider's client", async () => {
+  const hold = (port: number) =>
+    `s = socket.create_connection(("other.test", ${port})); print(flush=True); sys.stdin.read()`;
+  // All hosts share one address. The last connection bypasses an upstream, so its warning ends the wait for a scan.
+  const script = `untilNamed() { until grep -q '"upstream":"mail"' "$SAID"; do sleep 0.1; done; }
+    { untilNamed | "$0" -c 'import socket, sys; ${hold(443)}' &
+      untilNamed | "$1" -e 'net.connect(443, "tools.test", () => console.log()).unref(); process.stdin.resume()' &
+      untilNamed | "$0" -I -c 'import socket, sys; own = socket.create_server(("", 22)); ${hold(22)}' &
+    } | { read _; read _; read _
+      untilNamed | "$0" -I -c 'import socket, sys; own = socket.create_server(("", 25)); ${hold(25)}'; }`;
+  const { bypasses, otherHosts } = await run(['sh', '-c', script, PYTHON[0] ?? '', process.execPath], {}, [
+    '--upstream',
+    'mail=http://other.test:25',
+  ]);
+  expect([bypasses, otherHosts].map((hosts) => hosts.map(({ host, port }) => `${host}:${port}`))).toEqual([
+    [`${PUBLIC_ADDRESS}:25`],
+    [`${PUBLIC_ADDRESS}:22`, 'other.test:443', 'tools.test:443'],
+  ]);
 });
 
 it.each([

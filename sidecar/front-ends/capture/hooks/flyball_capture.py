@@ -1,5 +1,6 @@
 # The hooks for Python. A connection to a captured address goes to the sidecar, and trusts its CA whatever roots the
-# client has chosen. sitecustomize.py runs this file, and sets FOLDER to the directory of both.
+# client has chosen. Other hosts are only reported. sitecustomize.py runs this file, and sets FOLDER to the directory of
+# both.
 import errno
 import os
 import sys
@@ -7,6 +8,9 @@ import sys
 # Stands for a captured host between the look-up and `connect`, because anyio keeps only the address of a look-up.
 MARK = "127.70.66.1"
 settings = {}
+
+# socket.AI_PASSIVE and socket.SOCK_DGRAM.
+PASSIVE, DATAGRAM = 1, 2
 
 
 def read_settings():
@@ -26,7 +30,7 @@ def setting(name):
         import json
 
         settings.update(json.loads(SETTINGS_TEXT))
-    return settings[name]
+    return settings.get(name)
 
 
 def to_text(host):
@@ -40,15 +44,66 @@ def is_in(name, host, ending=""):
     return text + ending in setting(name) or "*." + text.partition(".")[2] + ending in setting(name)
 
 
+def to_port(port):
+    return {"https": 443, "http": 80}.get(to_text(port), to_text(port))
+
+
 def is_captured(host, port):
-    return is_in("addresses", host, ":%s" % {"https": 443, "http": 80}.get(to_text(port), to_text(port)))
+    return is_in("addresses", host, ":%s" % to_port(port))
+
+
+reported = set()
+MAX_REPORTED = 1000
+
+# A report must fit in a file name.
+MAX_PATH_LENGTH = 100
+
+
+def report(text, create=os.open, close=os.close):
+    """cli/run/summary/hook-reports.ts describes the format. The defaults are bound before a test can mock them."""
+    if text in reported or not setting("reports"):
+        return
+    if len(reported) >= MAX_REPORTED:
+        reported.clear()
+    reported.add(text)
+    try:
+        close(create(setting("reports")["folder"] + "/" + text.replace("/", "+"), os.O_CREAT | os.O_EXCL, 0o600))
+    except Exception:
+        # Another process has reported it, the run has ended, or a sandbox or an audit hook forbids it.
+        pass
+
+
+def report_connection(host, port, addresses=()):
+    """Reports a host that is not captured, and the IP addresses that it was resolved to."""
+    if not host or not port or to_text(host) in ("localhost", "127.0.0.1", "::1", MARK) or is_captured(host, port):
+        return
+    report("connect %s %s" % (to_text(host), to_port(port)))
+    for address in addresses:
+        report("address %s %s" % (os.getpid(), to_text(address)))
+
+
+def report_request(method, scheme, host, port, target):
+    """Reports a request that is not captured and looks like a model call."""
+    scheme, host, path = to_text(scheme), to_text(host), to_text(target).partition("?")[0]
+    port = to_port(port or scheme)
+    if to_text(method).upper() != "POST" or not path.startswith("/") or not setting("reports") or is_captured(host, port):
+        return
+    import re
+
+    ending = re.search(setting("reports")["modelPath"], path)
+    if ending:
+        shown = path if len(path) <= MAX_PATH_LENGTH else "/_/v1" + ending.group()
+        report("post %s://%s:%s%s" % (scheme, "[%s]" % host if ":" in host else host, port, shown))
+
+
+def is_ip(host):
+    return ":" in to_text(host) or to_text(host).replace(".", "").isdigit()
 
 
 def marked(host, port, flags):
     """A server looks up its own address too, and `connect` knows the addresses of this machine."""
-    passive = 1
-    is_name = to_text(host) not in ("localhost", "::1") and not to_text(host).replace(".", "").isdigit()
-    return MARK if is_name and not flags & passive and is_captured(host, port) else host
+    is_name = to_text(host) != "localhost" and not is_ip(host)
+    return MARK if is_name and not flags & PASSIVE and is_captured(host, port) else host
 
 
 def is_down(host, port):
@@ -73,6 +128,9 @@ def is_down(host, port):
 def redirected(host, port):
     host = to_text(host)
     is_redirected = host == MARK or (is_captured(host, port) and not is_down(host, port))
+    # An IP address was reported under its name when that was resolved.
+    if not is_ip(host):
+        report_connection(host, port)
     return ("127.0.0.1", setting("port")) if is_redirected else None
 
 
@@ -90,7 +148,10 @@ def hook_resolver(module):
     look_up = module.getaddrinfo
 
     def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
-        return look_up(marked(host, port, flags), port, family, type, proto, flags)
+        found = look_up(marked(host, port, flags), port, family, type, proto, flags)
+        if not flags & PASSIVE and type != DATAGRAM:
+            report_connection(host, port, (entry[4][0] for entry in found))
+        return found
 
     replace(module, "getaddrinfo", getaddrinfo)
 
@@ -146,6 +207,8 @@ def hook_uvloop(uvloop):
     look_up, create = uvloop.Loop.getaddrinfo, uvloop.Loop.create_connection
 
     def getaddrinfo(self, host, port, **kwargs):
+        if not kwargs.get("flags", 0) & PASSIVE:
+            report_connection(host, port)
         return look_up(self, marked(host, port, kwargs.get("flags", 0)), port, **kwargs)
 
     def create_connection(self, protocol_factory, host=None, port=None, **kwargs):
@@ -161,6 +224,48 @@ def hook_uvloop(uvloop):
 def hook_aiohttp(resolver):
     """Where aiodns is installed, aiohttp resolves names in C."""
     resolver.DefaultResolver = resolver.ThreadedResolver
+
+
+def watch_requests(owner, name, describe):
+    """After each call of the method, `describe` gets its arguments, and returns those of `report_request`."""
+    original = getattr(owner, name)
+
+    def watched(self, *args, **kwargs):
+        result = original(self, *args, **kwargs)
+        try:
+            report_request(*describe(self, *args, **kwargs))
+        except Exception:
+            # Another version of the library has other attributes.
+            pass
+        return result
+
+    replace(owner, name, watched)
+
+
+def hook_http_client(client):
+    """urllib, requests and boto3 send their requests through it."""
+
+    def describe(self, method, url, *_, **__):
+        host, port = (self._tunnel_host, self._tunnel_port) if self._tunnel_host else (self.host, self.port)
+        return method, "https" if self.default_port == 443 else "http", host, port, url
+
+    watch_requests(client.HTTPConnection, "putrequest", describe)
+
+
+def hook_httpcore(httpcore):
+    """httpx sends its requests through it, and so do the official SDKs."""
+
+    def describe(self, *_, **__):
+        return self.method, self.url.scheme, self.url.host, self.url.port, self.url.target
+
+    watch_requests(httpcore.Request, "__init__", describe)
+
+
+def hook_aiohttp_requests(module):
+    def describe(self, *_, **__):
+        return self.method, self.url.scheme, self.url.raw_host, self.url.port, self.url.raw_path
+
+    watch_requests(module.ClientRequest, "__init__", describe)
 
 
 def hook_litellm(_):
@@ -201,6 +306,10 @@ HOOKS = {
     "OpenSSL.SSL": hook_pyopenssl,
     "uvloop": hook_uvloop,
     "aiohttp.resolver": hook_aiohttp,
+    "aiohttp.client_reqrep": hook_aiohttp_requests,
+    "http.client": hook_http_client,
+    "httpcore": hook_httpcore,
+    "httpcore2": hook_httpcore,
     "litellm": hook_litellm,
 }
 

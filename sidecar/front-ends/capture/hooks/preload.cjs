@@ -1,8 +1,9 @@
 // Loaded by NODE_OPTIONS into the Node processes of a governed command. A connection to a captured address goes to the
-// sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 12, and must never throw.
+// sidecar, and only such a connection trusts the sidecar's CA. Other hosts are only reported. It must run on Node 12, and
+// must never throw.
 // biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 has no such prefix.
 
-const { readFileSync, statSync } = require('fs');
+const { readFileSync, statSync, writeFileSync } = require('fs');
 const net = require('net');
 const { join } = require('path');
 const tls = require('tls');
@@ -21,12 +22,67 @@ function readSettings() {
 }
 
 const settings = readSettings();
-const { ca, port: sidecarPort, names, addresses } = settings || {};
+const { ca, port: sidecarPort, names, addresses, reports } = settings || {};
 
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
 const [secureNames, captured] = [new Set(names), new Set(addresses)];
 const redirected = new WeakSet();
+
+/** The sockets whose requests the sidecar does not read. Those of mocks such as nock never connect, and are not in it. */
+const uncaptured = new WeakSet();
+
+const reported = new Set();
+const MAX_REPORTED = 1000;
+
+/** A report must fit in a file name. */
+const MAX_PATH_LENGTH = 100;
+
+/** cli/run/summary/hook-reports.ts describes the format. */
+function report(text) {
+  if (reported.has(text)) return;
+  if (reported.size >= MAX_REPORTED) reported.clear();
+  reported.add(text);
+  try {
+    writeFileSync(join(reports.folder, text.replace(/[/\\]/g, '+')), '', { flag: 'wx' });
+  } catch {
+    // Another process has reported it, the run has ended, or a sandbox forbids it.
+  }
+}
+
+function reportAddress(error, address) {
+  if (!error) report(`address ${process.pid} ${address}`);
+}
+
+function reportConnection(socket, { host, port, path }) {
+  if (!reports || path) return;
+  uncaptured.add(socket);
+  if (typeof host !== 'string' || OWN_MACHINE.includes(host)) return;
+  report(`connect ${host} ${port}`);
+  if (net.isIP(host)) reportAddress(null, host);
+  // A socket may connect several times.
+  else socket.off('lookup', reportAddress).on('lookup', reportAddress);
+}
+
+function reportPost(origin, target) {
+  const [path] = String(target).split('?', 1);
+  const [ending] = (path.startsWith('/') && path.match(reports.modelPath)) || [];
+  if (ending) report(`post ${origin}${path.length > MAX_PATH_LENGTH ? `/_/v1${ending}` : path}`);
+}
+
+/** Reports the requests of `fetch`, undici and `http` that look like model calls. Only their URLs are read. */
+function watchRequests() {
+  const watch = (channel, toOrigin) =>
+    require('diagnostics_channel').subscribe(channel, ({ request, socket = request.socket }) => {
+      if (request.method === 'POST' && uncaptured.has(socket)) reportPost(toOrigin(request), request.path);
+    });
+  try {
+    watch('undici:client:sendHeaders', ({ origin }) => String(origin).replace(/\/$/, ''));
+    watch('http.client.request.start', (request) => `${request.protocol}//${request.getHeader('host')}`);
+  } catch {
+    // Node has these channels since version 16.17.
+  }
+}
 
 /** As in a certificate, `*` stands for the first label. */
 function isIn(set, host, ending = '') {
@@ -51,7 +107,10 @@ function isCaptured({ host, port, path }) {
 const connect = net.Socket.prototype.connect;
 function connectSocket(...args) {
   const [options, listener] = toOptions(args);
-  if (!isCaptured(options)) return connect.apply(this, args);
+  if (!isCaptured(options)) {
+    reportConnection(this, options);
+    return connect.apply(this, args);
+  }
   redirected.add(this);
   const atSidecar = { host: '127.0.0.1', port: sidecarPort, family: 4, localAddress: undefined };
   const isLocal = OWN_MACHINE.includes(options.host || 'localhost');
@@ -82,7 +141,11 @@ function endsAtSidecar(options) {
 const connectTls = tls.connect;
 function connectSecurely(...args) {
   const [options, listener] = toOptions(args);
-  if (!endsAtSidecar(options)) return connectTls.apply(this, args);
+  if (!endsAtSidecar(options)) {
+    const socket = connectTls.apply(this, args);
+    if (options.socket) uncaptured.add(socket);
+    return socket;
+  }
   const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
   if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
   // The sidecar passes a tunnel with gRPC on unopened, so the host's own certificate must be trusted too. The
@@ -136,6 +199,7 @@ function hideProxyFromTests() {
 restoreEnvFileOptions();
 if (settings) {
   if (settings.isProxyOptional) hideProxyFromTests();
+  if (reports) watchRequests();
   net.Socket.prototype.connect = connectSocket;
   tls.connect = connectSecurely;
   require('module').syncBuiltinESMExports();

@@ -1,0 +1,76 @@
+// The end of `flyball run`: its summary and its exit code.
+
+import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
+import { providerAtHost } from '../../sidecar/protocol/catalog/hosts.ts';
+import type { CaptureMode } from '../capture/capture-setting.ts';
+import { EXIT, type Terminal } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
+import { renderSummary, type SummaryForm } from '../serve/summary.ts';
+import { type ChildEnd, exitCodeOf } from './child.ts';
+import type { ContactedHosts } from './summary/contacted-hosts.ts';
+import {
+  type Coverage,
+  countGovernedCalls,
+  describeCoverage,
+  findCoverageFailure,
+} from './summary/coverage.ts';
+import { describeUngoverned } from './ungoverned.ts';
+
+type RunRequest = {
+  readonly settings: {
+    readonly summary: SummaryForm;
+    readonly requireGoverned: boolean;
+    readonly upstreams: NamedUpstreams | undefined;
+    readonly join: URL | undefined;
+  };
+  /** The words of the command. */
+  readonly rest: readonly string[];
+  readonly terminal: Terminal;
+};
+
+type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
+  readonly end: ChildEnd;
+  readonly heading: string;
+  readonly capture: CaptureMode;
+  /** Undefined if the joined sidecar is gone. */
+  readonly usage: readonly UsageRow[] | undefined;
+  readonly hosts: ContactedHosts;
+};
+
+const SIDECAR_GONE =
+  'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
+
+/** Prints the summary, and returns the exit code. A failure of the command takes precedence over `--require-governed`. */
+export function reportEnd({ settings, rest, terminal }: RunRequest, run: EndedRun): number {
+  const { end, heading, usage, capture } = run;
+  if (end.kind === 'not-started') {
+    terminal.err(`flyball run: ${end.problem}\n`);
+    return end.code;
+  }
+  const { summary: form, requireGoverned, upstreams, join } = settings;
+  const coverage = toCoverage(run);
+  const failure = requireGoverned ? findRequireFailure(coverage, usage) : undefined;
+  const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
+  const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
+  const summary =
+    usage === undefined
+      ? SIDECAR_GONE
+      : renderSummary(form, usage, { heading, exitCode, more: coverage }, errStyle(terminal));
+  // A bypass has its own, more specific hint.
+  const hint = usage === undefined || coverage.bypasses.length > 0 ? '' : describeUngoverned(command, usage);
+  terminal.err(form === 'text' ? summary + hint + describeCoverage(coverage) : summary);
+  if (failure !== undefined && form !== 'json') terminal.err(`flyball run: --require-governed: ${failure}\n`);
+  return exitCode;
+}
+
+function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {
+  return usage === undefined ? 'failed to read the calls from the sidecar' : findCoverageFailure(coverage);
+}
+
+function toCoverage({ usage = [], hosts, unmatchedPolicies }: EndedRun): Coverage {
+  // The forward proxy counts a tunnel under the name of its host, but cannot read the model calls in it.
+  for (const { upstream, admitted } of usage)
+    if (admitted > 0 && providerAtHost(upstream) !== undefined) hosts.seen({ host: upstream, port: 443 });
+  return { governedCalls: countGovernedCalls(usage), ...hosts.lists(), unmatchedPolicies };
+}

@@ -1,0 +1,159 @@
+// Collects the hosts that a command reached without being governed, and decides which of them are bypasses.
+//
+// A bypass is a connection to a model provider or to a named upstream, or a request that looks like a model call. Any
+// other host, such as github.com, is only listed.
+
+import { isIP } from 'node:net';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { isLoopback } from '../../../lib/runtime/loopback.ts';
+import { toPrintable } from '../../../lib/runtime/printable.ts';
+import type { HostObserver, HostSighting } from '../../../sidecar/front-ends/capture/host-sighting.ts';
+import { hostOf, portOf } from '../../../sidecar/front-ends/forward-proxy/destination.ts';
+import { formatEndpoint, toPlainAddress } from '../../../sidecar/observe/bypass/endpoint.ts';
+import { providerAtHost } from '../../../sidecar/protocol/catalog/hosts.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { toModelUpstream } from '../../capture/model-paths.ts';
+import { takeHookReports } from './hook-reports.ts';
+
+/** An entry of `bypasses` or `otherHosts` in the JSON summary. */
+export type ContactedHost = {
+  /** A name, or an IP address if only the socket was seen. */
+  readonly host: string;
+  readonly port: number;
+  /** The provider or upstream that the host belongs to, if known. */
+  readonly upstream?: string | undefined;
+  readonly program?: string | undefined;
+  /** How to govern it. */
+  readonly hint: string;
+};
+
+export type HostLists = {
+  readonly bypasses: readonly ContactedHost[];
+  readonly otherHosts: readonly ContactedHost[];
+  /** True if a list was full, so that some hosts are missing. */
+  readonly hostsTruncated: boolean;
+};
+
+/** The bound of each list. Ordinary hosts therefore never displace a bypass. */
+const MAX_HOSTS = 100;
+
+const MAX_ADDRESSES = 4_096;
+
+const MAX_PROGRAM_LENGTH = 32;
+
+const READ_INTERVAL_MS = 1_000;
+
+const HOST_NAME = /^[\w.-]{1,253}$/;
+
+export class ContactedHosts implements HostObserver {
+  readonly #bypasses = new Map<string, ContactedHost>();
+  readonly #others = new Map<string, ContactedHost>();
+  /** The keys are `PID ADDRESS`. */
+  readonly #reported = new BoundedMap<true>(MAX_ADDRESSES);
+  #isTruncated = false;
+  #hooks:
+    | { readonly folder: string; readonly sidecarPort: number; readonly timer: NodeJS.Timeout }
+    | undefined;
+
+  /** Reads the reports of the hooks from this folder, until `stopReading`. Requests to the sidecar are ignored. */
+  startReading(folder: string, sidecar: URL): void {
+    const timer = setInterval(() => this.#read(), READ_INTERVAL_MS).unref();
+    this.#hooks = { folder, sidecarPort: portOf(sidecar), timer };
+  }
+
+  /** Reads the last reports. Call it before the folder is removed. */
+  stopReading(): void {
+    this.#read();
+    clearInterval(this.#hooks?.timer);
+    this.#hooks = undefined;
+  }
+
+  seen(sighting: HostSighting): void {
+    const host = toPlainAddress(sighting.host.toLowerCase().replace(/\.$/, ''));
+    const { port } = sighting;
+    if (!(HOST_NAME.test(host) || isIP(host) !== 0) || !(port > 0 && port < 65_536)) return;
+    const key = formatEndpoint({ address: host, port });
+    const program = sighting.program && toPrintable(sighting.program, MAX_PROGRAM_LENGTH);
+    const bypass = findBypass({ ...sighting, host });
+    if (bypass !== undefined) {
+      this.#others.delete(key);
+      // A later connection says less than a request did.
+      if (!this.#bypasses.has(key) || sighting.posted)
+        this.#add(this.#bypasses, key, { host, port, program, ...bypass });
+    } else if (!isLoopback(host) && !sighting.isCaptured && !this.#bypasses.has(key))
+      this.#add(this.#others, key, { host, port, program, hint: toUpstreamFlag(host, originOf(host, port)) });
+  }
+
+  isReported(pid: string, address: string): boolean {
+    const key = `${pid} ${address}`;
+    if (!this.#reported.has(key)) this.#read();
+    return this.#reported.has(key);
+  }
+
+  lists(): HostLists {
+    const sorted = (hosts: ReadonlyMap<string, ContactedHost>): ContactedHost[] =>
+      [...hosts].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, host]) => host);
+    return {
+      bypasses: sorted(this.#bypasses),
+      otherHosts: sorted(this.#others),
+      hostsTruncated: this.#isTruncated,
+    };
+  }
+
+  #add(hosts: Map<string, ContactedHost>, key: string, host: ContactedHost): void {
+    if (hosts.size < MAX_HOSTS || hosts.has(key)) hosts.set(key, host);
+    else this.#isTruncated = true;
+  }
+
+  #read(): void {
+    if (this.#hooks === undefined) return;
+    const { folder, sidecarPort } = this.#hooks;
+    for (const report of takeHookReports(folder)) {
+      if (report.kind === 'address')
+        this.#reported.set(`${report.pid} ${toPlainAddress(report.address)}`, true);
+      else if (report.kind === 'connect') this.seen(report);
+      else if (!isSidecar(report.url, sidecarPort))
+        this.seen({ host: hostOf(report.url), port: portOf(report.url), posted: report.url });
+    }
+  }
+}
+
+/** Also true for the base URL of another sidecar, which names an agent. */
+function isSidecar(url: URL, port: number): boolean {
+  return isLoopback(hostOf(url)) && (portOf(url) === port || url.pathname.includes('/@'));
+}
+
+/** Undefined for an ordinary host. */
+function findBypass({
+  host,
+  port,
+  bypass,
+  posted,
+  isCaptured,
+}: HostSighting): Pick<ContactedHost, 'upstream' | 'hint'> | undefined {
+  if (bypass !== undefined) return { upstream: bypass.upstream, hint: bypass.warning };
+  const provider = providerAtHost(host);
+  const upstream = provider?.name;
+  const api = posted && toModelUpstream(posted);
+  if (api !== undefined)
+    return { upstream, hint: `it was sent model calls: govern them with ${toUpstreamFlag(host, api)}` };
+  if (provider === undefined || isCaptured) return undefined;
+  const origin = originOf(host, port);
+  const hint = provider.isGoverned
+    ? `this address is not captured: govern it with ${toUpstreamFlag(host, `${upstream}+${origin}${provider.path}`)}`
+    : `Flyball cannot read this provider's API: limit its requests with ${toUpstreamFlag(host, origin)}`;
+  return { upstream, hint };
+}
+
+/** The scheme is a guess, because only the port is known. */
+function originOf(host: string, port: number): string {
+  const scheme = port % 1_000 === 443 ? 'https' : 'http';
+  return `${scheme}://${formatEndpoint({ address: host, port }).replace(/:(?:443|80)$/, '')}`;
+}
+
+/** Names the upstream after the host's domain. A provider's name is avoided, because it would move all its calls. */
+function toUpstreamFlag(host: string, url: string): string {
+  const label = isIP(host) === 0 ? host.split('.').slice(-2)[0] : undefined;
+  const name = label !== undefined && /^[a-z\d][\w-]{0,40}$/.test(label) ? label : 'server';
+  return `--upstream ${PROVIDERS.some((provider) => provider.name === name) ? `${name}-host` : name}=${url}`;
+}

@@ -1,0 +1,65 @@
+// The part of a run's summary that says what was not governed, and the check of `--require-governed`.
+
+import { UNKNOWN } from '../../../core/call/call.ts';
+import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
+import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import type { ContactedHost, HostLists } from './contacted-hosts.ts';
+
+/** These are fields of the JSON summary. */
+export type Coverage = HostLists & {
+  /** The calls that were allowed or denied. */
+  readonly governedCalls: number;
+  /** Undefined if the sidecar was joined, because its policies also serve other commands. */
+  readonly unmatchedPolicies: readonly string[] | undefined;
+};
+
+/** The most names in one line. */
+const MAX_NAMES = 20;
+
+/** A request with a wrong path is denied before its upstream is known, so it does not count. */
+export function countGovernedCalls(usage: readonly UsageRow[]): number {
+  const { admitted, refused } = sumUsage(
+    usage.filter((row) => !row.fromModel && (row.admitted > 0 || row.upstream !== UNKNOWN)),
+  );
+  return admitted + refused;
+}
+
+/** The lines below the usage table; '' if everything was governed. */
+export function describeCoverage(coverage: Coverage): string {
+  const { bypasses, otherHosts, hostsTruncated, unmatchedPolicies = [] } = coverage;
+  const example = otherHosts.find(({ program }) => program === undefined) ?? otherHosts[0];
+  const policies = unmatchedPolicies.length === 1 ? 'policy' : 'policies';
+  return [
+    ...bypasses.map((each) => `warning: bypass at ${labelOf(each)}: ${each.hint}`),
+    ...(example === undefined
+      ? []
+      : [
+          `other hosts, not governed: ${listOf(otherHosts.map(labelOf), hostsTruncated)}`,
+          `to govern one, add a flag such as ${example.hint}, or --upstream NAME=API+URL if it serves models`,
+        ]),
+    ...(unmatchedPolicies.length === 0
+      ? []
+      : [`no call matched the ${policies} ${listOf(unmatchedPolicies)}`]),
+  ]
+    .map((line) => `flyball: ${line}\n`)
+    .join('');
+}
+
+/** Why `--require-governed` fails the run; undefined if it does not. */
+export function findCoverageFailure({ governedCalls, bypasses }: Coverage): string | undefined {
+  if (bypasses.length > 0) return `calls bypassed the sidecar at ${listOf(bypasses.map(labelOf))}`;
+  return governedCalls === 0 ? 'no call was governed' : undefined;
+}
+
+/** For example `github.com`, or `203.0.113.7 (openai, from curl)`. */
+function labelOf({ host, port, upstream, program }: ContactedHost): string {
+  const details = [upstream, program && `from ${program}`].filter(Boolean).join(', ');
+  const address = port === 443 ? host : formatEndpoint({ address: host, port });
+  return details === '' ? address : `${address} (${details})`;
+}
+
+function listOf(names: readonly string[], isTruncated = false): string {
+  const more = names.length - MAX_NAMES;
+  const shown = names.slice(0, MAX_NAMES).join(', ');
+  return more > 0 ? `${shown} and ${isTruncated ? 'at least ' : ''}${more} more` : shown;
+}

@@ -1,0 +1,37 @@
+// Reads what the hooks for Node and Python report. Each report is an empty file, whose name is the report with `+` for
+// `/`. Creating it is synchronous, so it survives any exit, and it leaves the agent no socket, timer or thread.
+
+import { readdirSync, unlinkSync } from 'node:fs';
+import { join } from 'node:path';
+
+export type HookReport =
+  /** `connect HOST PORT`: a connection that was not captured. */
+  | { readonly kind: 'connect'; readonly host: string; readonly port: number }
+  /** `address PID ADDRESS`: the process has resolved a reported host to this IP address. */
+  | { readonly kind: 'address'; readonly pid: string; readonly address: string }
+  /** `post URL`: a request that was not captured, and whose path looks like a model call. */
+  | { readonly kind: 'post'; readonly url: URL };
+
+/** Returns the valid reports in the folder, and removes all of them. Never throws. */
+export function takeHookReports(folder: string): readonly HookReport[] {
+  const names = attempt(() => readdirSync(folder)) ?? [];
+  for (const name of names) attempt(() => unlinkSync(join(folder, name)));
+  return names.flatMap((name) => parseReport(name) ?? []);
+}
+
+function parseReport(name: string): HookReport | undefined {
+  const [kind, first = '', second = ''] = name.replaceAll('+', '/').split(' ');
+  if (kind === 'connect') return { kind, host: first, port: Number.parseInt(second, 10) };
+  if (kind === 'address') return { kind, pid: first, address: second };
+  const url = kind === 'post' && /^https?:/.test(first) ? URL.parse(first) : null;
+  return url === null ? undefined : { kind: 'post', url };
+}
+
+/** The command, or a sweep of the temporary directory, may remove the folder at any time. */
+function attempt<Result>(operation: () => Result): Result | undefined {
+  try {
+    return operation();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,65 @@
+// Finds the policies that no call has matched.
+
+import type { Call } from '../../core/call/call.ts';
+import { matches } from '../../core/chain/chain-cache.ts';
+import { isTool } from '../../core/chain/chain-tree.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { planPolicySet, type Reach, type Selectable, selects } from '../../core/policy/plan.ts';
+import type { Policy } from '../../core/policy/policy.ts';
+import { compileWhen } from '../../core/policy/when/when.ts';
+
+type Matcher = (call: Call) => boolean;
+
+/**
+ * A call matches a policy that selects its agent if one of the policy's limits applies to it, or if it is a tool call
+ * and the policy has tool rules. A policy with bounds on sessions, or without limits and tool rules, matches every call.
+ */
+export class PolicyMatches {
+  readonly #matched = new Set<string>();
+  /** By label. A policy is removed at its first match, so later calls do not pay for it. */
+  #unmatched = new Map<string, Matcher>();
+
+  /** Sets the active policies. Those of a control plane that are for other agents are ignored. */
+  loaded(policies: readonly Policy[], agent: Selectable, reach: Reach): void {
+    this.#unmatched = new Map(
+      policies
+        .filter((policy) => reach === 'process' || selects(policy, agent, reach))
+        .filter((policy) => !this.#matched.has(policyLabel(policy)))
+        .map((policy) => {
+          let matcher: Matcher | undefined;
+          const lazy: Matcher = (call) => {
+            matcher ??= toMatcher(policy, agent, reach);
+            return matcher(call);
+          };
+          return [policyLabel(policy), lazy];
+        }),
+    );
+  }
+
+  /** Call it for every decision, whether the call was allowed or denied. */
+  decided(call: Call): void {
+    for (const [label, isMatch] of this.#unmatched) {
+      if (!isMatch(call)) continue;
+      this.#unmatched.delete(label);
+      this.#matched.add(label);
+    }
+  }
+
+  /** The labels of the active policies that have matched no call. */
+  unmatched(): readonly string[] {
+    return [...this.#unmatched.keys()];
+  }
+}
+
+function toMatcher(policy: Policy, agent: Selectable, reach: Reach): Matcher {
+  if (!selects(policy, agent, reach)) return () => false;
+  const { rules, tools } = planPolicySet([policy], agent, 0, reach);
+  if (policy.sessions !== undefined || rules.length + tools.length === 0) return () => true;
+  const limits = rules.map((rule) => ({
+    rule,
+    condition: rule.match.when === undefined ? undefined : compileWhen(rule.match.when),
+  }));
+  return (call) =>
+    (tools.length > 0 && isTool(call)) ||
+    limits.some(({ rule, condition }) => matches(rule, call) && condition?.(call) !== false);
+}

@@ -1,0 +1,23 @@
+// Reports of connections and requests that the sidecar does not govern, for the summary of `flyball run`.
+
+/** One connection or request. Its strings come from the agent, and are not validated. */
+export type HostSighting = {
+  /** A name or an IP address. */
+  readonly host: string;
+  readonly port: number;
+  /** The name of the process, if the socket watch saw it. */
+  readonly program?: string;
+  /** Set if it is known to bypass an upstream. `warning` gives the cause and the fix. */
+  readonly bypass?: { readonly upstream?: string; readonly warning: string };
+  /** The URL of a POST request, if that could be seen. */
+  readonly posted?: URL | undefined;
+  /** True if the host is captured, and the request was forwarded without a decision. */
+  readonly isCaptured?: true;
+};
+
+/** Neither method may throw. */
+export interface HostObserver {
+  seen(sighting: HostSighting): void;
+  /** Whether the hooks of this process have already reported the IP address, under its host name. */
+  isReported(pid: string, address: string): boolean;
+}
