@@ -1,13 +1,14 @@
 // `flyball run --hold-keys`: takes the providers' API keys out of the command's environment, for its sidecar to hold.
 
 import { randomBytes } from 'node:crypto';
-import { type NamedUpstreams, providersBeside } from '../../lib/agent-env/base-urls.ts';
+import { CATALOG } from '../../core/providers/catalog.ts';
+import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
-import type { HeldKey } from '../../sidecar/upstream/held-keys.ts';
+import { type HeldKey, ownOriginsOf } from '../../sidecar/upstream/held-keys.ts';
 import { MIN_UNIQUE_LENGTH } from '../../sidecar/upstream/keyed-dispatcher.ts';
 import { isKey } from '../../sidecar/upstream/provider-key.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
@@ -23,8 +24,9 @@ const OTHER_KEY_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   azure: ['AZURE_API_KEY'],
 };
 
-/** Matches the names of other credentials that can probably pay for calls. */
-const OTHER_CREDENTIAL = /_(?:API_?KEY|ADMIN_KEY|O?AUTH_TOKEN)$|^AWS_SECRET_ACCESS_KEY$/;
+/** Matches other credentials that can probably pay for calls. They are not held, because other tools may need them. */
+const OTHER_CREDENTIAL =
+  /_(?:API_?KEY|API_TOKEN|ADMIN_KEY|O?AUTH_TOKEN)$|^(?:AWS_SECRET_ACCESS_KEY|(?:HF|DATABRICKS)_TOKEN)$/;
 
 const MAX_NAMES_LENGTH = 400;
 
@@ -47,7 +49,7 @@ export function holdKeys(
   env: NodeJS.ProcessEnv,
   named: NamedUpstreams | undefined,
 ): KeyHolding {
-  const known = findKeyVariables(named);
+  const known = findKeyVariables();
   const found = known
     .map((each) => ({ ...each, key: env[each.variable]?.trim() ?? '' }))
     .filter(({ key }) => isSecret(key));
@@ -64,11 +66,7 @@ export function holdKeys(
   };
   return {
     kind: 'held',
-    keys: held.map(({ key, placeholder, providers }) => ({
-      key,
-      placeholder,
-      providers: providers.map(({ name }) => name),
-    })),
+    keys: held,
     env: hidden,
     describe: (capture) => ({
       notes: held.length === 0 ? [] : [`the sidecar holds ${listOf(held)}; the command gets placeholders`],
@@ -83,9 +81,9 @@ export function holdKeys(
 }
 
 /** Every variable from which a provider's key is read. Several providers may share one. */
-function findKeyVariables(named: NamedUpstreams | undefined): readonly KeyVariable[] {
-  const pairs = providersBeside(PROVIDERS, named).flatMap((provider) =>
-    [provider.keyVariable ?? [], OTHER_KEY_VARIABLES[provider.name] ?? []]
+function findKeyVariables(): readonly KeyVariable[] {
+  const pairs = PROVIDERS.flatMap((provider) =>
+    [provider.catalog?.keys ?? provider.keyVariable ?? [], OTHER_KEY_VARIABLES[provider.name] ?? []]
       .flat()
       .map((variable) => ({ variable, provider })),
   );
@@ -135,23 +133,30 @@ function warnIfUnusable(
 ): string[] {
   if (providers.some(({ name }) => named?.has(name))) return [];
   const own = ownUpstreams(env);
-  const reached = providers.filter(({ name, baseUrlVariables, isSigned }) => {
-    const hasUrl = own.kind === 'found' && own.urls.has(name);
-    // Capture knows the regional endpoints of AWS.
-    return capture === 'off' ? hasUrl && baseUrlVariables.length > 0 : hasUrl || isSigned;
-  });
-  const [first] = providers;
-  if (reached.length > 0 || first === undefined) return [];
+  const hasUrl = ({ name }: Provider): boolean => own.kind === 'found' && own.urls.has(name);
+  if (providers.some((provider) => hasUrl(provider) && provider.baseUrlVariables.length > 0)) return [];
+  const captured = providers.find((provider) => isCapturedWithKey(provider, env));
+  if (captured !== undefined && capture !== 'off') return [];
+  const name = (captured ?? providers[0])?.name;
   const cause =
-    first.url === undefined
-      ? `its address is unknown: give --upstream ${first.name}=${first.name}+URL`
-      : `only capture reaches ${first.name}: remove --capture off`;
+    captured === undefined
+      ? `its address is unknown: give --upstream ${name}=${name}+URL`
+      : `only capture reaches ${name}: remove --capture off`;
   return [`calls with ${variable} will be rejected, because ${cause}`];
 }
 
+/** Capture also knows the regional endpoints of AWS, and the hosts that the environment names. */
+function isCapturedWithKey(provider: Provider, env: NodeJS.ProcessEnv): boolean {
+  const isInEnvironment = provider.catalog?.hostVariables?.every((name) => env[name]);
+  return ownOriginsOf(provider).length > 0 || provider.isSigned === true || isInEnvironment === true;
+}
+
 function warnAboutOtherCredentials(env: NodeJS.ProcessEnv): string[] {
+  const ofCatalog = new Set(CATALOG.flatMap(({ keys = [] }) => keys));
   const others = Object.entries(withoutNoticeSecrets(env))
-    .filter(([variable, value]) => OTHER_CREDENTIAL.test(variable) && isSecret(value))
+    .filter(
+      ([variable, value]) => (OTHER_CREDENTIAL.test(variable) || ofCatalog.has(variable)) && isSecret(value),
+    )
     .map(([variable]) => ({ variable }));
   return others.length === 0
     ? []

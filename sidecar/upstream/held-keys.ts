@@ -3,6 +3,7 @@
 // Invariant: if the user has given a provider another address, such as a gateway, its key goes only to that address.
 // Otherwise it goes only to the provider's own hosts.
 
+import { splitUrl } from '../../core/providers/catalog.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import type { Upstream } from './upstream.ts';
@@ -12,8 +13,8 @@ export type HeldKey = {
   readonly key: string;
   /** What the agent sends instead. */
   readonly placeholder: string;
-  /** The names of the providers that read their key from its variable. */
-  readonly providers: readonly string[];
+  /** The providers that read their key from its variable. */
+  readonly providers: readonly Provider[];
 };
 
 type BoundKey = HeldKey & {
@@ -32,13 +33,13 @@ export class HeldKeys {
     providers: readonly Provider[],
   ) {
     this.#keys = keys.map((key) => {
-      const rows = providers.filter(({ name }) => key.providers.includes(name));
-      const redirected = rows.flatMap(({ name, url }) => {
-        const upstream = upstreams.get(name);
-        return upstream === undefined || upstream.origin === url?.origin ? [] : prefixOf(upstream);
+      const redirected = key.providers.flatMap((provider) => {
+        // The user may have given the provider's name to another service.
+        const upstream = providers.includes(provider) ? upstreams.get(provider.name) : undefined;
+        const isOwn = [provider.url?.origin, ...ownOriginsOf(provider)].includes(upstream?.origin);
+        return upstream === undefined || isOwn ? [] : prefixOf(upstream);
       });
-      // Any local process can listen at a default address on plain HTTP, such as that of Ollama.
-      const own = rows.flatMap(({ url }) => (url?.protocol === 'https:' ? `${url.origin}/` : []));
+      const own = key.providers.flatMap(ownOriginsOf).map((origin) => `${origin}/`);
       const isRedirected = redirected.length > 0;
       return { ...key, isRedirected, prefixes: isRedirected ? redirected : own };
     });
@@ -47,16 +48,16 @@ export class HeldKeys {
   /**
    * Returns the upstream with a dispatcher that replaces the placeholders of the keys that it may receive.
    *
-   * @param isProviderHost The host is known to belong to the provider that the upstream is named after, as a regional
-   * endpoint does. It must be false for a wildcard match, because any customer may own such a name.
+   * @param isProviderHost The host is known to belong to the upstream's provider, as a regional endpoint does.
+   * It must be false for a wildcard match, because any customer may own such a name.
    */
   attach(upstream: Upstream, isProviderHost = false): Upstream {
-    const { name, service } = upstream;
+    const { service } = upstream;
     const dispatcher = this.#keys
       .filter(
         ({ prefixes, isRedirected, providers }) =>
           prefixes.some((prefix) => prefixOf(upstream).startsWith(prefix)) ||
-          (isProviderHost && !isRedirected && providers.includes(name)),
+          (isProviderHost && !isRedirected && providers.some((provider) => provider === service)),
       )
       .reduce(
         (inner, { key, placeholder }) =>
@@ -69,4 +70,13 @@ export class HeldKeys {
 
 function prefixOf({ origin, paths }: Upstream): string {
   return `${origin}${paths.root}/`;
+}
+
+/**
+ * The fixed origins at which only this provider can read a key. It leaves out a default address on plain HTTP, at which
+ * any local process can listen, and a host on which each customer has a path.
+ */
+export function ownOriginsOf({ url, catalog }: Provider): readonly string[] {
+  if (catalog === undefined) return url?.protocol === 'https:' ? [url.origin] : [];
+  return catalog.urls.filter((each) => !/[*$]/.test(each)).map((each) => `https://${splitUrl(each).host}`);
 }

@@ -88,7 +88,12 @@ export function openUpstreams(
 /** Returns the table with each key attached to the upstreams that may receive it. */
 export function withHeldKeys(table: UpstreamTable, keys: readonly HeldKey[]): UpstreamTable {
   const heldKeys = new HeldKeys(keys, table.upstreams, table.providers);
-  const upstreams = new Map([...table.upstreams].map(([name, each]) => [name, heldKeys.attach(each)]));
+  const fromCatalog = keys
+    .flatMap(({ providers }) => providers)
+    .flatMap(({ name }) => table.catalog.get(name) ?? []);
+  const all = new Map(table.upstreams);
+  for (const upstream of fromCatalog) if (!all.has(upstream.name)) all.set(upstream.name, upstream);
+  const upstreams = new Map([...all].map(([name, each]) => [name, heldKeys.attach(each)]));
   return { ...table, upstreams, heldKeys };
 }
 

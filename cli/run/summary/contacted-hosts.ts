@@ -73,6 +73,8 @@ export class ContactedHosts implements HostObserver {
     const { port } = sighting;
     if (!(HOST_NAME.test(host) || isIP(host) !== 0) || !(port > 0 && port < 65_536)) return;
     const key = formatEndpoint({ address: host, port });
+    // Most sightings repeat an earlier one, and the search for a provider is not cheap.
+    if (this.#others.has(key) && !sighting.posted && !sighting.bypass) return;
     const program = sighting.program && toPrintable(sighting.program, MAX_PROGRAM_LENGTH);
     const bypass = findBypass({ ...sighting, host });
     if (bypass !== undefined) {
@@ -132,12 +134,13 @@ function findBypass({
   isCaptured,
 }: HostSighting): Pick<ContactedHost, 'upstream' | 'hint'> | undefined {
   if (bypass !== undefined) return { upstream: bypass.upstream, hint: bypass.warning };
+  const api = posted && toModelUpstream(posted);
+  if (api === undefined && isCaptured) return undefined;
   const provider = providerAtHost(host);
   const upstream = provider?.name;
-  const api = posted && toModelUpstream(posted);
   if (api !== undefined)
     return { upstream, hint: `it was sent model calls: govern them with ${toUpstreamFlag(host, api)}` };
-  if (provider === undefined || isCaptured) return undefined;
+  if (provider === undefined) return undefined;
   const origin = originOf(host, port);
   const hint = provider.isGoverned
     ? `this address is not captured: govern it with ${toUpstreamFlag(host, `${upstream}+${origin}${provider.path}`)}`

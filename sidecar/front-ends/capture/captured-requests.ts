@@ -45,12 +45,7 @@ export class CapturedRequests implements ForwardFrontEnd {
   readonly #providers: readonly Provider[];
   readonly #listeners: Listeners;
 
-  constructor(
-    scheme: Scheme,
-    hosts: CapturedHosts,
-    providers: readonly Provider[],
-    listeners: Listeners,
-  ) {
+  constructor(scheme: Scheme, hosts: CapturedHosts, providers: readonly Provider[], listeners: Listeners) {
     this.#listeners = listeners;
     this.#scheme = scheme;
     this.#hosts = hosts;
@@ -70,9 +65,9 @@ export class CapturedRequests implements ForwardFrontEnd {
     const [path = ''] = url.split('?', 1);
     const place = host.find(method, path);
     if (typeof place === 'string') {
-      if (place === 'unknown') this.#listeners.onUnknown(host.whole.name, path);
+      this.#report(place, method, host.whole, path);
       if (AMBIGUOUS.test(path)) port.deny(messages, malformed('The path can be read in several ways.'));
-      else this.#passOn(messages, host.whole, port);
+      else passOn(messages, host.whole, port);
       return true;
     }
     const { upstream, rest } = place;
@@ -100,12 +95,12 @@ export class CapturedRequests implements ForwardFrontEnd {
   }
 
   /** The observer sees each POST, because a model may be served at a path that no upstream covers. */
-  #passOn(messages: Messages, host: Upstream, port: CapturedCalls): void {
-    const { method, target } = messages.request;
-    const posted = method === 'POST' ? URL.parse(host.origin + target) : null;
+  #report(kind: 'other' | 'unknown', method: string, host: Upstream, path: string): void {
+    const { onUnknown, observer } = this.#listeners;
+    if (kind === 'unknown') onUnknown(host.name, path);
+    const posted = method === 'POST' && !AMBIGUOUS.test(path) ? URL.parse(host.origin + path) : null;
     if (posted !== null)
-      this.#listeners.observer?.seen({ host: hostOf(posted), port: portOf(posted), posted, isCaptured: true });
-    passOn(messages, host, port);
+      observer?.seen({ host: hostOf(posted), port: portOf(posted), posted, isCaptured: true });
   }
 }
 

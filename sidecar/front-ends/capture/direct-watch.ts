@@ -114,7 +114,10 @@ async function findConnections(
   const found: Connections[] = [];
   for (const pid of sockets.length === 0 ? [] : await descendantsOf(String(process.pid))) {
     const inodes = await socketsOf(pid);
-    const remotes = sockets.filter(({ inode }) => inodes.has(inode)).map(({ remote }) => remote).filter(({ address }) => !observer?.isReported(pid, address));
+    const remotes = sockets
+      .filter(({ inode }) => inodes.has(inode))
+      .map(({ remote }) => remote)
+      .filter(({ address }) => !observer?.isReported(pid, address));
     if (remotes.length === 0) continue;
     // A process may end at any moment.
     const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'unknown');

@@ -194,7 +194,7 @@ it("the socket watch lists an unhooked program, and does not mistake a hooked on
   const script = `untilNamed() { until grep -q '"upstream":"mail"' "$SAID"; do sleep 0.1; done; }
     { untilNamed | "$0" -c 'import socket, sys; ${hold(443)}' &
       untilNamed | "$1" -e 'net.connect(443, "tools.test", () => console.log()).unref(); process.stdin.resume()' &
-      untilNamed | "$0" -I -c 'import socket, sys; own = socket.create_server(("", 22)); ${hold(22)}' &
+      untilNamed | "$0" -I -c 'import socket, sys; own = socket.create_server(("", 22)); ${hold(22)}' & wait
     } | { read _; read _; read _
       untilNamed | "$0" -I -c 'import socket, sys; own = socket.create_server(("", 25)); ${hold(25)}'; }`;
   const { bypasses, otherHosts } = await run(['sh', '-c', script, PYTHON[0] ?? '', process.execPath], {}, [

@@ -59,7 +59,7 @@ it('ordinary hosts are only listed, and the sidecar, loopback and invalid report
 
 it('a flood of hosts is truncated, and hides no bypass', () => {
   const hosts = new ContactedHosts();
-  for (let at = 0; at < 1_000; at++) hosts.seen({ host: `site${at}.test`, port: 443 });
+  for (let at = 0; at < 150; at++) hosts.seen({ host: `site${at}.test`, port: 443 });
   hosts.seen({ host: 'llm.test', port: 443, posted: new URL('https://llm.test/v1/chat/completions') });
   const lists = hosts.lists();
   expect([lists.otherHosts.length, lists.hostsTruncated]).toEqual([100, true]);

@@ -10,6 +10,7 @@ const KEYS = {
   ANTHROPIC_API_KEY: 'secret-of-anthropic-0123',
   ANTHROPIC_AUTH_TOKEN: 'secret-token-of-anthropic',
   GEMINI_API_KEY: 'secret-of-gemini-0123',
+  DASHSCOPE_API_KEY: 'secret-of-alibaba-0123',
   GROQ_API_KEY: 'secret-of-groq-0123',
 };
 
@@ -31,6 +32,8 @@ it('each key reaches only its own provider, by base URL and by capture, and none
     `console.log(JSON.stringify(env));
     await post(env.OPENAI_BASE_URL + '/chat/completions', bearer('OPENAI_API_KEY'));
     await post('https://api.groq.com/openai/v1/chat/completions', bearer('GROQ_API_KEY'));
+    for (const base of ['https://dashscope.aliyuncs.com', env.FLYBALL_URL + '/alibaba-cn'])
+      await post(base + '/compatible-mode/v1/chat/completions', bearer('DASHSCOPE_API_KEY'));
     await post('https://api.anthropic.com/v1/messages', { 'x-api-key': env.ANTHROPIC_API_KEY, ...bearer('ANTHROPIC_AUTH_TOKEN') });
     await post('https://generativelanguage.googleapis.com/v1beta/models/m:generateContent?key=' + env.GEMINI_API_KEY);
     await post('https://api.groq.com/openai/v1/chat/completions', bearer('OPENAI_API_KEY'));
@@ -41,6 +44,8 @@ it('each key reaches only its own provider, by base URL and by capture, and none
   expect(received).toEqual([
     [KEYS.OPENAI_API_KEY],
     [KEYS.GROQ_API_KEY],
+    [KEYS.DASHSCOPE_API_KEY],
+    [KEYS.DASHSCOPE_API_KEY],
     [KEYS.ANTHROPIC_API_KEY, KEYS.ANTHROPIC_AUTH_TOKEN],
     [KEYS.GEMINI_API_KEY],
     null,

@@ -20,7 +20,7 @@ function hold(env: NodeJS.ProcessEnv, named?: NamedUpstreams, words = ['agent'])
 }
 
 it('the key variable of every provider gets a placeholder', () => {
-  const variables = PROVIDERS.flatMap(({ keyVariable }) => keyVariable ?? []);
+  const variables = PROVIDERS.flatMap(({ keyVariable, catalog }) => catalog?.keys ?? keyVariable ?? []);
   const { env } = hold(Object.fromEntries(variables.map((name) => [name, `key-of-${name}`])));
   expect(variables.filter((name) => !env[name]?.endsWith(KEY_PLACEHOLDER))).toEqual([]);
 });
@@ -63,6 +63,8 @@ it.each([
     'hooks',
     /AZURE_OPENAI_API_KEY will be rejected.*--upstream azure=azure\+URL/,
   ],
+  [{ DEEPSEEK_API_KEY: KEY }, 'off', /only capture reaches deepseek/],
+  [{ OPENAI_API_KEY: KEY, FAL_KEY: 'a', HF_TOKEN: 'b' }, 'hooks', /does not cover FAL_KEY, HF_TOKEN:/],
   [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, 'off', /AWS_BEARER_TOKEN_BEDROCK will be rejected/],
   [
     { OPENAI_API_KEY: KEY, ACME_API_KEY: 'other', COPY_API_KEY: KEY },
@@ -87,6 +89,11 @@ const CALLS = [
   'https://acme.openai.azure.com/openai/v1/chat/completions',
   'https://theirs.openai.azure.com/openai/v1/chat/completions',
   'https://bedrock-runtime.eu-west-1.amazonaws.com/model/m/converse',
+  'https://api.moonshot.ai/v1/chat/completions',
+  'https://api.moonshot.cn/v1/chat/completions',
+  'https://api.z.ai/api/coding/paas/v4/chat/completions',
+  'https://gateway.ai.cloudflare.com/v1/theirs/gateway/openai/chat/completions',
+  'https://mine.neon.test/v1/chat/completions',
   'https://ollama.com/v1/chat/completions',
   'http://127.0.0.1:11434/v1/chat/completions',
 ];
@@ -100,6 +107,13 @@ it.each([
     ['https://acme.openai.azure.com/'],
   ],
   [{ AZURE_API_KEY: KEY }, []],
+  [{ MOONSHOT_API_KEY: KEY }, ['https://api.moonshot.ai/', 'https://api.moonshot.cn/']],
+  [{ ZAI_API_KEY: KEY }, ['https://api.z.ai/']],
+  [{ CLOUDFLARE_AI_GATEWAY_API_KEY: KEY }, []],
+  [
+    { NEON_AI_GATEWAY_TOKEN: KEY, NEON_AI_GATEWAY_BASE_URL: 'https://mine.neon.test' },
+    ['https://mine.neon.test/'],
+  ],
   [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, ['https://bedrock-runtime.']],
   [{ OLLAMA_API_KEY: KEY }, ['https://ollama.com/']],
 ])('with %j, only captured calls to %j get the key', (env, expected) => {
@@ -109,11 +123,11 @@ it.each([
   const own = ownUpstreams(env);
   const urls = own.kind === 'found' ? own.urls : new Map();
   const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, urls, SILENT);
-  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys));
+  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys), env);
   const keyed = CALLS.filter((call) => {
     const { protocol, host, pathname } = new URL(call);
     const place = hosts.find(protocol === 'http:' ? 'http' : 'https', host)?.find('POST', pathname);
-    return place?.upstream.dispatcher instanceof KeyedDispatcher;
+    return typeof place === 'object' && place.upstream.dispatcher instanceof KeyedDispatcher;
   });
   expect(keyed).toEqual(expected.map((start) => expect.stringContaining(start)));
 });
