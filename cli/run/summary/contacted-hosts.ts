@@ -71,7 +71,7 @@ export class ContactedHosts implements HostObserver {
   seen(sighting: HostSighting): void {
     const host = toPlainAddress(sighting.host.toLowerCase().replace(/\.$/, ''));
     const { port } = sighting;
-    if (!(HOST_NAME.test(host) || isIP(host) !== 0) || !(port > 0 && port < 65_536)) return;
+    if (!isValidAddress(host, port)) return;
     const key = formatEndpoint({ address: host, port });
     // Most sightings repeat an earlier one, and the search for a provider is not cheap.
     if (this.#others.has(key) && !sighting.posted && !sighting.bypass) return;
@@ -118,6 +118,10 @@ export class ContactedHosts implements HostObserver {
         this.seen({ host: hostOf(report.url), port: portOf(report.url), posted: report.url });
     }
   }
+}
+
+function isValidAddress(host: string, port: number): boolean {
+  return (HOST_NAME.test(host) || isIP(host) !== 0) && port > 0 && port < 65_536;
 }
 
 /** Also true for the base URL of another sidecar, which names an agent. */
