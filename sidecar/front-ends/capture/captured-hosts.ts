@@ -43,6 +43,8 @@ export class CapturedHost {
   /** The user's first, and the longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
+  /** `whole`, with the held keys of the host's provider. */
+  readonly #keyedWhole: Upstream;
   /** The catalog's providers at this host. They get only the requests that none of `#upstreams` takes. */
   readonly #catalogApis: readonly (CatalogApi & { readonly upstream: Upstream })[];
   readonly #options: HostSources['options'];
@@ -89,6 +91,8 @@ export class CapturedHost {
     );
     this.hasGrpc = site?.hasGrpc === true;
     this.#otherPaths = site?.otherPaths;
+    const [main] = site?.hosts.includes(url.hostname) ? known : [];
+    this.#keyedWhole = { ...this.whole, dispatcher: main?.dispatcher ?? dispatcher };
     this.#options = options;
   }
 
@@ -103,6 +107,14 @@ export class CapturedHost {
     if (api === undefined) return 'other';
     const kind = classifyRequest(api, api.upstream.service, method, path);
     return kind === 'governed' ? { upstream: api.upstream, rest: path } : kind;
+  }
+
+  /**
+   * Where a request goes that is not governed. It gets a held key only at a path that is known to call no model, such as
+   * the one from which Claude Code loads its organization's settings.
+   */
+  uncountedAt(path: string): Upstream {
+    return this.#otherPaths?.test(path) ? this.#keyedWhole : this.whole;
   }
 
   #findUpstream(method: string, path: string): UpstreamPlace | undefined {

@@ -67,7 +67,7 @@ export class CapturedRequests implements ForwardFrontEnd {
     if (typeof place === 'string') {
       this.#report(place, method, host.whole, path);
       if (AMBIGUOUS.test(path)) port.deny(messages, malformed('The path can be read in several ways.'));
-      else passOn(messages, host.whole, port);
+      else passOn(messages, host.uncountedAt(path), port);
       return true;
     }
     const { upstream, rest } = place;

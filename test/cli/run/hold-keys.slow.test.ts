@@ -35,6 +35,8 @@ it('each key reaches only its own provider, by base URL and by capture, and none
     for (const base of ['https://dashscope.aliyuncs.com', env.FLYBALL_URL + '/alibaba-cn'])
       await post(base + '/compatible-mode/v1/chat/completions', bearer('DASHSCOPE_API_KEY'));
     await post('https://api.anthropic.com/v1/messages', { 'x-api-key': env.ANTHROPIC_API_KEY, ...bearer('ANTHROPIC_AUTH_TOKEN') });
+    await post('https://api.anthropic.com/api/claude_code/settings', { 'x-api-key': env.ANTHROPIC_API_KEY });
+    await post('https://dashscope.aliyuncs.com/unknown', bearer('DASHSCOPE_API_KEY'));
     await post('https://generativelanguage.googleapis.com/v1beta/models/m:generateContent?key=' + env.GEMINI_API_KEY);
     await post('https://api.groq.com/openai/v1/chat/completions', bearer('OPENAI_API_KEY'));
     await post('https://acme.openai.azure.com/openai/v1/chat/completions', bearer('OPENAI_API_KEY'));`,
@@ -47,6 +49,8 @@ it('each key reaches only its own provider, by base URL and by capture, and none
     [KEYS.DASHSCOPE_API_KEY],
     [KEYS.DASHSCOPE_API_KEY],
     [KEYS.ANTHROPIC_API_KEY, KEYS.ANTHROPIC_AUTH_TOKEN],
+    [KEYS.ANTHROPIC_API_KEY],
+    null,
     [KEYS.GEMINI_API_KEY],
     null,
     null,
