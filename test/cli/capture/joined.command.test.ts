@@ -49,7 +49,6 @@ it('captured calls reach the joined sidecar as those of the agent, and a host th
     'openai',
     'openai',
   ]);
-  expect(
-    err.match(/acme\.openai\.azure\.com.*not governed|not governed.*acme\.openai\.azure\.com/g),
-  ).toHaveLength(1);
+  expect(err.match(/not governed.*acme\.openai\.azure\.com/g)).toHaveLength(1);
+  expect(err.match(/(?<=bypass at )\S+/g)).toEqual(['acme.openai.azure.com']);
 });
