@@ -43,6 +43,8 @@ const MAX_PROGRAM_LENGTH = 32;
 
 const READ_INTERVAL_MS = 1_000;
 
+const SCHEMES: Readonly<Record<number, string>> = { 80: 'http', 443: 'https', 8080: 'http', 8443: 'https' };
+
 const HOST_NAME = /^[\w.-]{1,253}$/;
 
 export class ContactedHosts implements HostObserver {
@@ -152,9 +154,9 @@ function findBypass({
   return { upstream, hint };
 }
 
-/** The scheme is a guess, because only the port is known. */
+/** Only the port is known, so the user must fill in the scheme of an unusual one. */
 function originOf(host: string, port: number): string {
-  const scheme = port % 1_000 === 443 ? 'https' : 'http';
+  const scheme = SCHEMES[port] ?? 'SCHEME';
   return `${scheme}://${formatEndpoint({ address: host, port }).replace(/:(?:443|80)$/, '')}`;
 }
 

@@ -27,7 +27,7 @@ export function countGovernedCalls(usage: readonly UsageRow[]): number {
 /** The lines below the usage table; '' if everything was governed. */
 export function describeCoverage(coverage: Coverage): string {
   const { bypasses, otherHosts, hostsTruncated, unmatchedPolicies = [] } = coverage;
-  const example = otherHosts.find(({ program }) => program === undefined) ?? otherHosts[0];
+  const example = otherHosts.find(({ port, program }) => port === 443 && !program) ?? otherHosts[0];
   const policies = unmatchedPolicies.length === 1 ? 'policy' : 'policies';
   return [
     ...bypasses.map((each) => `warning: bypass at ${labelOf(each)}: ${each.hint}`),
