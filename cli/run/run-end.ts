@@ -1,8 +1,8 @@
 // The end of `flyball run`: its summary and its exit code.
 
+import { providerAtHost } from '../../core/providers/hosts.ts';
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
-import { providerAtHost } from '../../sidecar/protocol/catalog/hosts.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';

@@ -394,6 +394,7 @@ const FROM_CATALOG = {
   usedIfSet: [],
   version: '',
   freePosts: [],
+  keyHeaders: [...COMPATIBLE.keyHeaders, 'api-key', 'x-goog-api-key'],
   protocol: catalogProtocol,
 } as const;
 

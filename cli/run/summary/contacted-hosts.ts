@@ -5,12 +5,12 @@
 
 import { isIP } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { providerAtHost } from '../../../core/providers/hosts.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { HostObserver, HostSighting } from '../../../sidecar/front-ends/capture/host-sighting.ts';
 import { hostOf, portOf } from '../../../sidecar/front-ends/forward-proxy/destination.ts';
 import { formatEndpoint, toPlainAddress } from '../../../sidecar/observe/bypass/endpoint.ts';
-import { providerAtHost } from '../../../sidecar/protocol/catalog/hosts.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { toModelUpstream } from '../../capture/model-paths.ts';
 import { takeHookReports } from './hook-reports.ts';

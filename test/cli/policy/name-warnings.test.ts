@@ -13,7 +13,7 @@ const DAY = 'unit: USD, budget: {limit: "5.00", period: Day}';
 it('flyball check warns about misspelled names and expired overrides, and accepts the policy', async () => {
   const folder = createFolder({
     'typos.yaml': policyOf([
-      `{name: a, match: {models: ["gtp-4o*", my-deployment], agents: [boat, elsewhere]}, ${DAY}}`,
+      `{name: a, match: {models: ["gtp-4o*", my-deployment, "accounts/fireworks/*"], agents: [boat, elsewhere]}, ${DAY}}`,
       `{name: b, per: ["label:taem", "label:squad"], ${DAY}}`,
       `{name: c, per: ["label:team"], overrides: [{key: {"label:team": a}, limit: "9.00", until: "2020-01-01T00:00:00Z"}], ${DAY}}`,
     ]),

@@ -1,1 +1,0 @@
-export { providerAtHost } from '../../../core/providers/hosts.ts';
