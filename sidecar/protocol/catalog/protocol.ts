@@ -35,13 +35,16 @@ function route(method: string, path: string): Route | undefined {
   const segments = path.split('/').slice(1);
   for (const count of ENDING_SEGMENTS) {
     const ending = `/${segments.slice(-count).join('/')}`;
-    const found = compatibleRoute(method, ending);
-    const isFree =
-      found?.kind === 'free' || (method === 'POST' && FREE_POSTS.some((free) => free.test(ending)));
-    if (isFree) return PLAIN_PREFIX.test(path.slice(0, -ending.length)) ? FREE : undefined;
+    const found = routeOfEnding(method, ending);
+    if (found?.kind === 'free') return PLAIN_PREFIX.test(path.slice(0, -ending.length)) ? found : undefined;
     if (found !== undefined) return found;
   }
   return undefined;
+}
+
+function routeOfEnding(method: string, ending: string): Route | undefined {
+  const isFree = method === 'POST' && FREE_POSTS.some((free) => free.test(ending));
+  return isFree ? FREE : compatibleRoute(method, ending);
 }
 
 /** Errors have the format of the API that the path belongs to. */

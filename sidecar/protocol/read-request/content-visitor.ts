@@ -109,9 +109,7 @@ export class ContentVisitor implements JsonVisitor {
     const source = this.openSource();
     if (source === undefined) {
       const index = KEYS.find(this.bytes, start, end);
-      const treatment = index < 0 ? 'text' : (TREATMENT_OF[index] ?? 'text');
-      if (treatment !== 'data') this.next = treatment;
-      else this.next = this.fileDepths.includes(this.depth) ? 'media' : 'text';
+      this.next = index < 0 ? 'text' : this.treatmentOf(index);
     } else {
       source.key = SOURCE_KEYS.find(this.bytes, start, end);
       this.next = source.key === SOURCE_CONTENT ? 'text' : 'field';
@@ -186,6 +184,12 @@ export class ContentVisitor implements JsonVisitor {
   learn(item: Item): void {
     const added = this.counts().map((count, at) => count - (this.beforeItem[at] ?? 0));
     COUNTS.set(item, added);
+  }
+
+  private treatmentOf(keyIndex: number): Treatment {
+    const treatment = TREATMENT_OF[keyIndex] ?? 'text';
+    if (treatment !== 'data') return treatment;
+    return this.fileDepths.includes(this.depth) ? 'media' : 'text';
   }
 
   private counts(): number[] {

@@ -25,11 +25,16 @@ const events = (...list: object[]): Reply => ({
 
 export function respond({ url = '', method, headers }: IncomingMessage, body: string): Reply {
   if (method !== 'POST' || !body.includes('"hello"')) return json({ url, headers, body });
-  const { model, stream, stream_options: options } = JSON.parse(body);
+  const { model, stream } = JSON.parse(body);
   const callsTool = body.includes(TOOL) && !body.includes('was not run');
   if (url.endsWith('/messages')) return message(model, stream, callsTool);
   if (url.includes('/converse')) return converse(url.endsWith('-stream'));
   if (url.endsWith('/responses')) return response(model, stream);
+  return chat(headers, body, callsTool);
+}
+
+function chat(headers: IncomingMessage['headers'], body: string, callsTool: boolean): Reply {
+  const { model, stream, stream_options: options } = JSON.parse(body);
   const cost = headers[COST_HEADER] && { total_cost: Number(headers[COST_HEADER]) };
   const usage = {
     prompt_tokens: input,

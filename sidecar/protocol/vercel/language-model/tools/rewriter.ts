@@ -14,14 +14,8 @@ export class PartRewriter extends PieceRewriter {
   protected rewriteEvent(event: JsonObject, texts: Texts): JsonObject[] {
     const text = texts.get(event);
     if (text !== undefined) return text === '' ? [] : this.#toTextEvents(text);
-    if (Array.isArray(event.content)) {
-      for (const part of mapsOf(event.content)) {
-        const notice = texts.get(part);
-        if (notice !== '') this.#content.push(notice === undefined ? part : { type: 'text', text: notice });
-      }
-      return this.defer(event);
-    }
-    if (event.type === 'finish') return this.defer(event);
+    if (Array.isArray(event.content)) this.#addContent(mapsOf(event.content), texts);
+    if (Array.isArray(event.content) || event.type === 'finish') return this.defer(event);
     return this.isFirst || !OPENING.has(event.type) ? [event] : [];
   }
 
@@ -32,6 +26,13 @@ export class PartRewriter extends PieceRewriter {
       ...(isMap(event.response) && this.id !== '' && { response: { ...event.response, id: this.id } }),
       finishReason: hasCalls ? event.finishReason : withoutCalls(event.finishReason),
     }));
+  }
+
+  #addContent(parts: readonly JsonObject[], texts: Texts): void {
+    for (const part of parts) {
+      const text = texts.get(part);
+      if (text !== '') this.#content.push(text === undefined ? part : { type: 'text', text });
+    }
   }
 
   #toTextEvents(delta: string): JsonObject[] {
