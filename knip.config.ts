@@ -32,7 +32,7 @@ export default {
         'e2e/faults/reporting-agent.ts',
         'e2e/programs/*.ts',
         'test/sdk/drivers/*.ts',
-        'test/cli/capture/{agents/*,namespace,run-in-namespace}.ts',
+        'test/cli/capture/{agents/*,every-provider/{agent,hosts},namespace,run-in-namespace}.ts',
         'bench/peers/*.ts',
         'examples/demo/*.ts',
         'examples/grpc/*',

@@ -26,7 +26,7 @@ const OTHER_KEY_VARIABLES: Readonly<Record<string, readonly string[]>> = {
 
 /** Matches other credentials that can probably pay for calls. They are not held, because other tools may need them. */
 const OTHER_CREDENTIAL =
-  /_(?:API_?KEY|API_TOKEN|ADMIN_KEY|O?AUTH_TOKEN)$|^(?:AWS_SECRET_ACCESS_KEY|(?:HF|DATABRICKS)_TOKEN)$/;
+  /_(?:API_?KEY|API_TOKEN|ADMIN_KEY|O?AUTH_TOKEN)$|^(?:AWS_SECRET_ACCESS_KEY|(?:HF|DATABRICKS|VERCEL_OIDC)_TOKEN)$/;
 
 const MAX_NAMES_LENGTH = 400;
 
@@ -60,8 +60,17 @@ export function holdKeys(
   }
   const placeholders = new Map(found.map(({ key }) => [key, createPlaceholder()]));
   const held = found.map((each) => ({ ...each, placeholder: placeholders.get(each.key) ?? '' }));
+  const withPlaceholders = withoutCopies(env, placeholders);
+  const url = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables).find(
+    (name) => withPlaceholders[name] !== env[name],
+  );
+  if (url !== undefined)
+    return {
+      kind: 'invalid',
+      problem: `${url} contains an API key, which cannot be held there: remove it from the URL`,
+    };
   const hidden = {
-    ...withoutCopies(env, placeholders),
+    ...withPlaceholders,
     ...Object.fromEntries(held.map(({ variable, placeholder }) => [variable, placeholder])),
   };
   return {
@@ -140,9 +149,9 @@ function warnIfUnusable(
   const name = (captured ?? providers[0])?.name;
   const cause =
     captured === undefined
-      ? `its address is unknown: give --upstream ${name}=${name}+URL`
-      : `only capture reaches ${name}: remove --capture off`;
-  return [`calls with ${variable} will be rejected, because ${cause}`];
+      ? `, because its address is unknown: give --upstream ${name}=${name}+URL`
+      : ` unless they go to $FLYBALL_URL/${name}: use that base URL, or remove --capture off`;
+  return [`calls with ${variable} will be rejected${cause}`];
 }
 
 /** Capture also knows the regional endpoints of AWS, and the hosts that the environment names. */

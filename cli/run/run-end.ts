@@ -23,6 +23,7 @@ type RunRequest = {
     readonly requireGoverned: boolean;
     readonly upstreams: NamedUpstreams | undefined;
     readonly join: URL | undefined;
+    readonly forwardProxy: boolean;
   };
   /** The words of the command. */
   readonly rest: readonly string[];
@@ -49,7 +50,7 @@ export function reportEnd({ settings, rest, terminal }: RunRequest, run: EndedRu
     return end.code;
   }
   const { summary: form, requireGoverned, upstreams, join } = settings;
-  const coverage = toCoverage(run);
+  const coverage = toCoverage(run, settings.forwardProxy);
   const failure = requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
@@ -68,9 +69,9 @@ function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): strin
   return usage === undefined ? 'failed to read the calls from the sidecar' : findCoverageFailure(coverage);
 }
 
-function toCoverage({ usage = [], hosts, unmatchedPolicies }: EndedRun): Coverage {
+function toCoverage({ usage = [], hosts, unmatchedPolicies }: EndedRun, hasTunnels: boolean): Coverage {
   // The forward proxy counts a tunnel under the name of its host, but cannot read the model calls in it.
-  for (const { upstream, admitted } of usage)
+  for (const { upstream, admitted } of hasTunnels ? usage : [])
     if (admitted > 0 && providerAtHost(upstream) !== undefined) hosts.seen({ host: upstream, port: 443 });
   return { governedCalls: countGovernedCalls(usage), ...hosts.lists(), unmatchedPolicies };
 }

@@ -55,7 +55,7 @@ const TABLE = {
     env: 'FLYBALL_HOLD_KEYS',
     parser: boolean(),
     default: 'false',
-    doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. It cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/help/troubleshooting.md#hold-the-api-keys.",
+    doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. A key goes only to its own provider. This cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/help/troubleshooting.md#hold-the-api-keys.",
   },
   requireGoverned: {
     flag: '--require-governed',
@@ -135,8 +135,8 @@ export const run: Command<typeof TABLE> = {
       'a model on your own GPU',
     ],
     [
-      'flyball run --policies p.yaml --hold-keys --require-governed -- ./agent',
-      'in CI: no call without limits',
+      'flyball run --policies p.yaml --capture all --hold-keys --require-governed -- ./ci.sh',
+      'in CI: fail if a call is not governed',
     ],
     ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
   ],
@@ -168,7 +168,7 @@ async function govern(
   const { terminal } = invocation;
   const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
   const { mode } = setup.plan;
-  const [hosts, matches] = [new ContactedHosts(), new PolicyMatches()];
+  const [hosts, matches] = [new ContactedHosts(invocation.settings.upstreams), new PolicyMatches()];
   const capture = mode === 'off' ? undefined : { mode, observer: hosts, ...startCertifier() };
   const settings = { ...invocation.settings, ...setup.settings };
   const screen = new DrawnTerminal(terminal.err);

@@ -59,41 +59,11 @@ const AT_AZURE: BuiltInSite['apis'] = [
 
 export const OLLAMA_APIS: BuiltInSite['apis'] = [['ollama', '/v1']];
 
-/** Builds the list, which has some hundred host names. */
-export const builtInSites = (): readonly BuiltInSite[] => [
-  // The Agents SDK uploads its traces there.
-  {
-    hosts: ['api.openai.com', '*.api.openai.com'],
-    apis: [['openai', '/v1']],
-    otherPaths: /^\/(?:auth|v1\/traces)\//,
-  },
-  {
-    hosts: ['chatgpt.com', 'gov.chatgpt.com'],
-    apis: [['chatgpt', '/backend-api/codex']],
-    otherPaths: /^\/backend-api\/codex\/(?:analytics-events|models|usage)(?:\/|$)/,
-  },
-  // Claude Code's sign-in, settings, telemetry, connectors and remote control.
-  {
-    hosts: ['api.anthropic.com'],
-    apis: [['anthropic', '']],
-    otherPaths: /^\/(?:api|v1\/(?:oauth|code|mcp_servers|session_ingress|environments\/bridge))(?:\/|$)/,
-  },
+const awsSites = (): readonly BuiltInSite[] => [
   {
     hosts: inAws((region, _, dualStack) => [`aws-external-anthropic.${region}.${dualStack}`]),
     unlistedHosts: inAnyAwsRegion('aws-external-anthropic'),
     apis: [['aws-anthropic', '']],
-  },
-  { hosts: ['generativelanguage.googleapis.com'], apis: [['gemini', '']], hasGrpc: true },
-  {
-    hosts: [
-      'aiplatform.googleapis.com',
-      'aiplatform.us.rep.googleapis.com',
-      'aiplatform.eu.rep.googleapis.com',
-      ...GOOGLE_REGIONS.map((region) => `${region}-aiplatform.googleapis.com`),
-    ],
-    unlistedHosts: /\.prediction\.vertexai\.goog$|^[a-z]+-[a-z]+\d+-aiplatform\.googleapis\.com$/,
-    apis: [['vertex', '']],
-    hasGrpc: true,
   },
   {
     hosts: inAws((region, domain, dualStack) => [
@@ -116,6 +86,40 @@ export const builtInSites = (): readonly BuiltInSite[] => [
       ['bedrock-openai', '/v1'],
       ['bedrock-anthropic', '/anthropic'],
     ],
+  },
+];
+
+/** Builds the list, which has several hundred host names. */
+export const builtInSites = (): readonly BuiltInSite[] => [
+  // The Agents SDK uploads its traces there.
+  {
+    hosts: ['api.openai.com', '*.api.openai.com'],
+    apis: [['openai', '/v1']],
+    otherPaths: /^\/(?:auth|v1\/traces)\//,
+  },
+  {
+    hosts: ['chatgpt.com', 'gov.chatgpt.com'],
+    apis: [['chatgpt', '/backend-api/codex']],
+    otherPaths: /^\/backend-api\/codex\/(?:analytics-events|models|usage)(?:\/|$)/,
+  },
+  // Claude Code's sign-in, settings, telemetry, connectors and remote control.
+  {
+    hosts: ['api.anthropic.com'],
+    apis: [['anthropic', '']],
+    otherPaths: /^\/(?:api|v1\/(?:oauth|code|mcp_servers|session_ingress|environments\/bridge))(?:\/|$)/,
+  },
+  ...awsSites(),
+  { hosts: ['generativelanguage.googleapis.com'], apis: [['gemini', '']], hasGrpc: true },
+  {
+    hosts: [
+      'aiplatform.googleapis.com',
+      'aiplatform.us.rep.googleapis.com',
+      'aiplatform.eu.rep.googleapis.com',
+      ...GOOGLE_REGIONS.map((region) => `${region}-aiplatform.googleapis.com`),
+    ],
+    unlistedHosts: /\.prediction\.vertexai\.goog$|^[a-z]+-[a-z]+\d+-aiplatform\.googleapis\.com$/,
+    apis: [['vertex', '']],
+    hasGrpc: true,
   },
   {
     hosts: [

@@ -16,6 +16,8 @@ export type CatalogProvider = {
   readonly protocol?: 'vercel' | 'other';
   /** Its hosts also serve unrelated APIs, so only the paths below `urls` are governed. */
   readonly isShared?: boolean;
+  /** Its hosts are an agent's own service, which also manages accounts and serves tools. */
+  readonly isMixed?: boolean;
   /** Set if the user's account determines the host. It is captured only when all these variables are set. */
   readonly hostVariables?: readonly string[];
   /** Its responses report their cost in dollars, which includes fees that no token count shows. */

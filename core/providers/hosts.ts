@@ -22,13 +22,15 @@ export class GovernedHosts {
   /** A name may begin with `*.`, which stands for one label. Some occur twice. */
   readonly names: readonly string[];
   readonly #env: Variables;
+  readonly #catalog: readonly CatalogProvider[];
 
   /** `env` names the hosts that belong to the user's own account, such as a Databricks workspace. */
-  constructor(env: Variables) {
+  constructor(env: Variables, catalog = GOVERNED_CATALOG) {
     this.#env = env;
+    this.#catalog = catalog;
     this.names = [
       ...builtInSites().map(({ hosts }) => hosts),
-      ...GOVERNED_CATALOG.map((provider) => provider.urls.map((url) => this.#hostOf(provider, url))),
+      ...catalog.map((provider) => provider.urls.map((url) => this.#hostOf(provider, url))),
     ]
       .flat()
       .filter((host) => host !== undefined);
@@ -39,7 +41,7 @@ export class GovernedHosts {
     const wildcard = wildcardOf(host);
     const site = builtInSites().find(({ hosts }) => hosts.includes(host) || hosts.includes(wildcard));
     if (site !== undefined) return { kind: 'built-in', site };
-    const apis = GOVERNED_CATALOG.flatMap((provider) =>
+    const apis = this.#catalog.flatMap((provider) =>
       provider.urls
         .filter((url) => this.#hostOf(provider, url) === host)
         .map((url) => ({ provider, path: splitUrl(url).path })),
@@ -109,7 +111,7 @@ export type ProviderAtHost = {
   readonly isGoverned: boolean;
 };
 
-/** The provider at a host in lower case, or undefined if the host is unknown or also serves unrelated APIs. */
+/** The provider at a host in lower case, or undefined if the host is unknown or serves more than models. */
 export function providerAtHost(host: string): ProviderAtHost | undefined {
   const names = [host, wildcardOf(host)];
   const site = builtInSites().find(
@@ -118,6 +120,6 @@ export function providerAtHost(host: string): ProviderAtHost | undefined {
   const [name, path = ''] = site?.apis[0] ?? [];
   if (name !== undefined) return { name, path, isGoverned: true };
   const api = closestApi(catalogApisAt(host), '');
-  if (api === undefined || api.provider.isShared) return undefined;
+  if (api === undefined || api.provider.isShared || api.provider.isMixed) return undefined;
   return { name: api.provider.name, path: api.path, isGoverned: api.provider.protocol !== 'other' };
 }

@@ -1,7 +1,7 @@
 // The names and environment variables of all providers.
 
 import { BUILT_IN_VARIABLE } from './built-in.ts';
-import { CATALOG } from './catalog.ts';
+import { CATALOG, type CatalogProvider } from './catalog.ts';
 
 /** The providers that have code of their own. A test compares the list with sidecar/protocol/providers.ts. */
 export const BUILT_IN_NAMES: readonly string[] = [
@@ -11,7 +11,9 @@ export const BUILT_IN_NAMES: readonly string[] = [
 ];
 
 /** The catalog's providers whose calls Flyball can read. */
-export const GOVERNED_CATALOG = CATALOG.filter(({ protocol }) => protocol !== 'other');
+export const GOVERNED_CATALOG: readonly CatalogProvider[] = CATALOG.filter(
+  ({ protocol }) => protocol !== 'other',
+);
 
 /** Every name under which calls to a provider are counted. */
 export const PROVIDER_NAMES: readonly string[] = [

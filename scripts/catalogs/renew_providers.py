@@ -96,7 +96,7 @@ def read_rows(clients, genai_providers, old_rows):
     for entry in sorted(read_models_dev(clients), key=lambda each: (bool(SUBSCRIPTION.search(each.id)), each.id)):
         add_entry(rows, entry, may_split=True)
     for name, facts in FACTS["providers"].items():
-        add_entry(rows, Entry(name, facts.get("urls", [])), may_split=True)
+        add_entry(rows, Entry(name, facts.get("urls", []), facts.get("keys", [])), may_split=True)
     for provider in genai_providers:
         if all(genai_list_of(row, [provider]) is None or not row.sites for row in rows.values()):
             add_entry(rows, genai_entry(provider), may_split=True)
@@ -123,6 +123,7 @@ def to_table_row(row):
         "keys": row.keys,
         "protocol": facts.get("protocol"),
         "isShared": facts.get("shared"),
+        "isMixed": facts.get("mixed"),
         "hostVariables": facts.get("host_variables"),
         "reportsCost": facts.get("reports_cost"),
         "isSubscription": bool(SUBSCRIPTION.search(row.name)),

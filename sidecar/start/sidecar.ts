@@ -185,7 +185,7 @@ async function start(
 /** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
   const opened = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
-  const table = parts.heldKeys === undefined ? opened : withHeldKeys(opened, parts.heldKeys);
+  const table = parts.heldKeys === undefined ? opened : withHeldKeys(opened, parts.heldKeys, parts.log);
   lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
   if (!settings.forwardProxy) return { table, forward: undefined };
   const forward = new (await import('../front-ends/forward-proxy/forward-proxy.ts')).ForwardProxy(table);

@@ -4,7 +4,9 @@
 // Otherwise it goes only to the provider's own hosts.
 
 import { splitUrl } from '../../core/providers/catalog.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import type { Dispatcher } from '../transport/http1/dispatcher.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import type { Upstream } from './upstream.ts';
 
@@ -24,14 +26,22 @@ type BoundKey = HeldKey & {
   readonly isRedirected: boolean;
 };
 
+const PLACEHOLDER_FORWARDED =
+  "a call was sent without its API key, because --hold-keys gives a key only to its own provider: export this address as that provider's base URL, or use this provider's key variable";
+
 export class HeldKeys {
   readonly #keys: readonly BoundKey[];
+  readonly #log: Pick<Log, 'warn'>;
 
   constructor(
     keys: readonly HeldKey[],
-    upstreams: ReadonlyMap<string, Upstream>,
-    providers: readonly Provider[],
+    {
+      upstreams,
+      providers,
+    }: { readonly upstreams: ReadonlyMap<string, Upstream>; readonly providers: readonly Provider[] },
+    log: Pick<Log, 'warn'>,
   ) {
+    this.#log = log;
     this.#keys = keys.map((key) => {
       const redirected = key.providers.flatMap((provider) => {
         // The user may have given the provider's name to another service.
@@ -62,9 +72,26 @@ export class HeldKeys {
       .reduce(
         (inner, { key, placeholder }) =>
           new KeyedDispatcher(inner, service, { read: () => ({ kind: 'key', key }) }, placeholder),
-        upstream.dispatcher,
+        this.#warningOfPlaceholders(upstream),
       );
     return service === OTHER_SERVICE ? upstream : { ...upstream, dispatcher };
+  }
+
+  /** Warns once if a placeholder is forwarded, because the upstream's 401 does not explain why. */
+  #warningOfPlaceholders({ name, origin, dispatcher }: Upstream): Dispatcher {
+    let hasWarned = false;
+    const isPlaceholder = (text: string): boolean =>
+      this.#keys.some(({ placeholder }) => text.endsWith(placeholder));
+    return {
+      dispatch: (request, handler) => {
+        if (!hasWarned && request.fields.some(isPlaceholder)) {
+          hasWarned = true;
+          this.#log.warn(PLACEHOLDER_FORWARDED, { upstream: name, address: origin });
+        }
+        return dispatcher.dispatch(request, handler);
+      },
+      destroy: () => dispatcher.destroy(),
+    };
   }
 }
 

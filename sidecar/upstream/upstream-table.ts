@@ -65,12 +65,10 @@ export function openUpstreams(
     dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, findingVersion(upstream));
   }
-  const catalog = new CatalogUpstreams(providers, options);
-  for (const [address, file] of settings.providerKeys ?? []) {
-    const upstream = upstreams.get(address) ?? catalog.get(address);
-    if (upstream !== undefined) upstreams.set(address, upstream);
+  // A route to each of these hosts would get around the rules of a forward proxy.
+  const catalog = new CatalogUpstreams(settings.forwardProxy ? [] : providers, options);
+  for (const [address, file] of settings.providerKeys ?? [])
     giveKey(upstreams, providers, { address, file }, log);
-  }
   return {
     upstreams,
     catalog,
@@ -86,8 +84,12 @@ export function openUpstreams(
 }
 
 /** Returns the table with each key attached to the upstreams that may receive it. */
-export function withHeldKeys(table: UpstreamTable, keys: readonly HeldKey[]): UpstreamTable {
-  const heldKeys = new HeldKeys(keys, table.upstreams, table.providers);
+export function withHeldKeys(
+  table: UpstreamTable,
+  keys: readonly HeldKey[],
+  log: Pick<Log, 'warn'>,
+): UpstreamTable {
+  const heldKeys = new HeldKeys(keys, table, log);
   const fromCatalog = keys
     .flatMap(({ providers }) => providers)
     .flatMap(({ name }) => table.catalog.get(name) ?? []);

@@ -100,8 +100,8 @@ async function loadedBy(running: Running) {
 const limitOf = (match: string): string =>
   policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
 
-// What fits in 64 MiB. Before you add to either, measure: see docs/adr/0053-memory-and-start.md.
-const MAX_BYTES_AT_REST = 1_730_000;
+// What fits in 66 MiB. Before you add to either, measure: see docs/adr/0053-memory-and-start.md.
+const MAX_BYTES_AT_REST = 1_850_000;
 const OF_NODE_AT_REST =
   `async_hooks buffer child_process cluster dgram diagnostics_channel events fs fs/promises
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8

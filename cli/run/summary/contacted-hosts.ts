@@ -6,6 +6,7 @@
 import { isIP } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { providerAtHost } from '../../../core/providers/hosts.ts';
+import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { HostObserver, HostSighting } from '../../../sidecar/front-ends/capture/host-sighting.ts';
@@ -52,10 +53,19 @@ export class ContactedHosts implements HostObserver {
   readonly #others = new Map<string, ContactedHost>();
   /** The keys are `PID ADDRESS`. */
   readonly #reported = new BoundedMap<true>(MAX_ADDRESSES);
+  /** By address, the name of an upstream. */
+  readonly #named: ReadonlyMap<string, string>;
   #isTruncated = false;
   #hooks:
     | { readonly folder: string; readonly sidecarPort: number; readonly timer: NodeJS.Timeout }
     | undefined;
+
+  /** `named` are the user's upstreams. A direct connection to one is a bypass too. */
+  constructor(named: NamedUpstreams = new Map()) {
+    this.#named = new Map(
+      [...named].map(([name, url]) => [formatEndpoint({ address: hostOf(url), port: portOf(url) }), name]),
+    );
+  }
 
   /** Reads the reports of the hooks from this folder, until `stopReading`. Requests to the sidecar are ignored. */
   startReading(folder: string, sidecar: URL): void {
@@ -78,7 +88,7 @@ export class ContactedHosts implements HostObserver {
     // Most sightings repeat an earlier one, and the search for a provider is not cheap.
     if (this.#others.has(key) && !sighting.posted && !sighting.bypass) return;
     const program = sighting.program && toPrintable(sighting.program, MAX_PROGRAM_LENGTH);
-    const bypass = findBypass({ ...sighting, host });
+    const bypass = findBypass({ ...sighting, host }) ?? this.#findUpstreamBypass(key, sighting);
     if (bypass !== undefined) {
       this.#others.delete(key);
       // A later connection says less than a request did.
@@ -102,6 +112,13 @@ export class ContactedHosts implements HostObserver {
       otherHosts: sorted(this.#others),
       hostsTruncated: this.#isTruncated,
     };
+  }
+
+  #findUpstreamBypass(address: string, { isCaptured }: HostSighting): ReturnType<typeof findBypass> {
+    const upstream = isCaptured ? undefined : this.#named.get(address);
+    return upstream === undefined
+      ? undefined
+      : { upstream, hint: `this upstream was called directly: call it at $FLYBALL_URL/upstream/${upstream}` };
   }
 
   #add(hosts: Map<string, ContactedHost>, key: string, host: ContactedHost): void {
@@ -145,7 +162,7 @@ function findBypass({
   const provider = providerAtHost(host);
   const upstream = provider?.name;
   if (api !== undefined)
-    return { upstream, hint: `it was sent model calls: govern them with ${toUpstreamFlag(host, api)}` };
+    return { upstream, hint: `model calls were not counted: govern them with ${toUpstreamFlag(host, api)}` };
   if (provider === undefined) return undefined;
   const origin = originOf(host, port);
   const hint = provider.isGoverned
@@ -160,9 +177,14 @@ function originOf(host: string, port: number): string {
   return `${scheme}://${formatEndpoint({ address: host, port }).replace(/:(?:443|80)$/, '')}`;
 }
 
-/** Names the upstream after the host's domain. A provider's name is avoided, because it would move all its calls. */
+/**
+ * Names the upstream after its host, and after its API unless that is OpenAI's, so that the flags for several hosts can
+ * be combined. A provider's name is avoided, because it would move all its calls.
+ */
 function toUpstreamFlag(host: string, url: string): string {
-  const label = isIP(host) === 0 ? host.split('.').slice(-2)[0] : undefined;
-  const name = label !== undefined && /^[a-z\d][\w-]{0,40}$/.test(label) ? label : 'server';
+  const labels =
+    isIP(host) === 0 ? host.replace(/^(?:api|www)\.(?=.+\.)|\.[^.]+$/g, '').replaceAll('.', '-') : '';
+  const api = /^(?:anthropic|gemini)(?=\+)/.exec(url)?.[0];
+  const name = [/^[a-z\d][\w-]{0,40}$/.test(labels) ? labels : 'server', api].filter(Boolean).join('-');
   return `--upstream ${PROVIDERS.some((provider) => provider.name === name) ? `${name}-host` : name}=${url}`;
 }

@@ -4,7 +4,8 @@
 
 import { isIP } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import { OLLAMA_APIS } from '../../../core/providers/built-in.ts';
+import { type BuiltInSite, OLLAMA_APIS } from '../../../core/providers/built-in.ts';
+import type { CatalogProvider } from '../../../core/providers/catalog.ts';
 import {
   type CatalogApi,
   closestApi,
@@ -19,7 +20,7 @@ import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
 import { createUpstream, type Upstream } from '../../upstream/upstream.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
-import { classifyRequest } from './catalog-paths.ts';
+import { type CapturedRequest, classifyRequest } from './catalog-paths.ts';
 
 /** The most hosts that are remembered. Wildcards let clients choose names. */
 const MAX_HOSTS = 256;
@@ -34,6 +35,12 @@ const DIRECT = { httpProxy: '', httpsProxy: '', noProxy: '*' };
 
 /** An upstream, and the rest of a path below its URL. */
 export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string };
+
+/**
+ * A request that is forwarded to `upstream` without a decision. `unknownAt` is set if it might call a model of that
+ * provider.
+ */
+export type UncountedPlace = { readonly upstream: Upstream; readonly unknownAt?: CatalogProvider };
 
 /** One scheme, host and port. */
 export class CapturedHost {
@@ -59,16 +66,17 @@ export class CapturedHost {
     const { dispatcher } = this.whole;
     const here = [...upstreams.values()]
       .filter(({ origin }) => isSameOrigin(new URL(origin), url))
-      .map((upstream) =>
+      .map((upstream) => {
         // A key that the sidecar holds is for the origin of its upstream alone.
-        upstream.dispatcher instanceof KeyedDispatcher ? upstream : { ...upstream, dispatcher },
-      );
+        if (upstream.dispatcher instanceof KeyedDispatcher) return upstream;
+        const pooled = { ...upstream, dispatcher };
+        return sources.heldKeys?.attach(pooled) ?? pooled;
+      });
     const site = served?.kind === 'built-in' ? served.site : undefined;
     const open = (name: string, at: URL, provider: Provider): Upstream => {
       const upstream = createUpstream(name, at, provider, { ...options, dispatcher });
-      // Any customer may own a host that only a wildcard matches.
       const isProviderHost =
-        site?.hosts.includes(url.hostname) ?? provider.catalog?.hostVariables !== undefined;
+        site === undefined ? provider.catalog?.hostVariables !== undefined : isOwnHost(site, url.hostname);
       return sources.heldKeys?.attach(upstream, isProviderHost) ?? upstream;
     };
     const known = (site?.apis ?? []).flatMap(([name, path]) => {
@@ -80,8 +88,13 @@ export class CapturedHost {
       if (provider === undefined) return [];
       // If the user has given the provider's name to another service, policies on that name must not match these calls.
       const name = providers.includes(provider) ? provider.name : url.hostname;
+      // The default upstream is in the table only to carry a held key. One that the user has named takes all its paths.
       const own = here.find(
-        (each) => each.service === provider && each.name === name && each.paths.base === '',
+        (each) =>
+          each.name === name &&
+          each.paths.base === '' &&
+          each.service === provider &&
+          each.dispatcher instanceof KeyedDispatcher,
       );
       return { ...api, upstream: own ?? open(name, url, provider) };
     });
@@ -89,32 +102,40 @@ export class CapturedHost {
     this.#upstreams = [named, known].flatMap((each) =>
       each.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length),
     );
-    this.hasGrpc = site?.hasGrpc === true;
+    // Databricks Connect, for example, speaks gRPC to a workspace.
+    this.hasGrpc = site?.hasGrpc ?? this.#isShared;
     this.#otherPaths = site?.otherPaths;
-    const [main] = site?.hosts.includes(url.hostname) ? known : [];
+    const [main] = site !== undefined && isOwnHost(site, url.hostname) ? known : [];
     this.#keyedWhole = { ...this.whole, dispatcher: main?.dispatcher ?? dispatcher };
     this.#options = options;
   }
 
-  /**
-   * The upstream of a request. Returns `other` if it calls neither a model nor a named upstream, and `unknown` if that
-   * is not certain. `path` has no query.
-   */
-  find(method: string, path: string): UpstreamPlace | 'other' | 'unknown' {
-    const place = this.#findUpstream(method, path);
-    if (place !== undefined) return place;
-    const api = closestApi(this.#catalogApis, path);
-    if (api === undefined) return 'other';
-    const kind = classifyRequest(api, api.upstream.service, method, path);
-    return kind === 'governed' ? { upstream: api.upstream, rest: path } : kind;
+  get #isShared(): boolean {
+    return this.#catalogApis.some(({ provider }) => provider.isShared);
   }
 
   /**
-   * Where a request goes that is not governed. It gets a held key only at a path that is known to call no model, such as
-   * the one from which Claude Code loads its organization's settings.
+   * Where a request goes. An uncounted one gets a held key only at a path that is known to call no model, such as a list
+   * of models, or the settings of Claude Code's organization.
    */
-  uncountedAt(path: string): Upstream {
-    return this.#otherPaths?.test(path) ? this.#keyedWhole : this.whole;
+  find(request: CapturedRequest): UpstreamPlace | UncountedPlace {
+    const { method, path } = request;
+    const place = this.#findUpstream(method, path);
+    if (place !== undefined) return place;
+    const api = closestApi(this.#catalogApis, path);
+    if (api === undefined) return { upstream: this.#otherPaths?.test(path) ? this.#keyedWhole : this.whole };
+    const { upstream, provider } = api;
+    const kind = classifyRequest(api, upstream.service, request);
+    if (kind === 'governed') return { upstream, rest: path };
+    if (kind === 'unknown') return { upstream: this.whole, unknownAt: provider };
+    return { upstream: provider.isShared ? this.whole : { ...this.whole, dispatcher: upstream.dispatcher } };
+  }
+
+  /** Whether a request with an ambiguous path is for another API of a shared host, however the server reads the path. */
+  isUnrelated(request: CapturedRequest): boolean {
+    return (
+      this.#isShared && readingsOf(request.path).every((path) => !('rest' in this.find({ ...request, path })))
+    );
   }
 
   #findUpstream(method: string, path: string): UpstreamPlace | undefined {
@@ -164,10 +185,10 @@ export class CapturedHosts {
   #ownKeys: readonly string[];
   readonly #hosts = new BoundedMap<CapturedHost>(MAX_HOSTS);
 
-  /** For `env`, see `GovernedHosts`. */
-  constructor(sources: HostSources, env: NodeJS.ProcessEnv) {
+  /** For `env` and `catalog`, see `GovernedHosts`. */
+  constructor(sources: HostSources, env: NodeJS.ProcessEnv, catalog?: readonly CatalogProvider[]) {
     this.#sources = sources;
-    this.#providers = new GovernedHosts(env);
+    this.#providers = new GovernedHosts(env, catalog);
     this.#atUsualPort = this.#providers.names;
     const origins = [...sources.upstreams.values()].map(({ origin }) => new URL(origin));
     this.#ownKeys = [...origins.filter(isCapturable), USUAL_OLLAMA].flatMap(keysOf);
@@ -216,6 +237,24 @@ export class CapturedHosts {
   async close(): Promise<void> {
     await Promise.all([...this.#hosts.values()].map((host) => host.close()));
   }
+}
+
+/**
+ * Whether the provider itself operates the host: it is listed, or lies below one that is, as `eu.api.openai.com` does.
+ * Any customer may own a host that only a wildcard such as Azure's matches.
+ */
+function isOwnHost({ hosts }: BuiltInSite, host: string): boolean {
+  return hosts.includes(host) || hosts.includes(host.slice(host.indexOf('.') + 1));
+}
+
+/** The ways in which a server may read a path: with its escapes decoded, and then with its dot segments resolved. */
+function readingsOf(path: string): readonly string[] {
+  const decoded = path
+    .replaceAll(/%(?:[2-7][\da-f])/gi, (code) => (/%(?:23|3f)/i.test(code) ? code : decodeURIComponent(code)))
+    .replaceAll('\\', '/')
+    .replaceAll(/;[^/]*/g, '')
+    .replaceAll(/\/+/g, '/');
+  return [decoded, new URL(`http://host/${decoded}`).pathname.replace(/^\/+/, '/')];
 }
 
 /** The certificate is for DNS names alone. */

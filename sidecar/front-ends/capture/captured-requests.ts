@@ -5,11 +5,10 @@ import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { parseTarget } from '../../upstream/target.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { ForwardFrontEnd, ForwardPort } from '../http/forward-front-end.ts';
 import { unknownRoute } from '../http/http-denials.ts';
-import type { CapturedHosts } from './captured-hosts.ts';
+import type { CapturedHosts, UncountedPlace } from './captured-hosts.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type PassingPort, passOn } from './passed-request.ts';
 
@@ -59,15 +58,16 @@ export class CapturedRequests implements ForwardFrontEnd {
       port.deny(messages, NOT_CAPTURED);
       return true;
     }
-    const { method, target, fields } = messages.request;
+    const { method, target, fields, upgrade } = messages.request;
     // A base URL that ends in a slash doubles it in some SDKs, and providers accept that.
     const url = target.replace(/^[^?]*/, (written) => written.replaceAll(/\/+/g, '/'));
     const [path = ''] = url.split('?', 1);
-    const place = host.find(method, path);
-    if (typeof place === 'string') {
-      this.#report(place, method, host.whole, path);
-      if (AMBIGUOUS.test(path)) port.deny(messages, malformed('The path can be read in several ways.'));
-      else passOn(messages, host.uncountedAt(path), port);
+    const request = { method, path, opensSocket: upgrade?.toLowerCase() === 'websocket' };
+    const place = host.find(request);
+    if (!('rest' in place)) {
+      this.#report(place, method, path);
+      if (!AMBIGUOUS.test(path) || host.isUnrelated(request)) passOn(messages, place.upstream, port);
+      else port.deny(messages, malformed('The path can be read in several ways.'));
       return true;
     }
     const { upstream, rest } = place;
@@ -95,12 +95,18 @@ export class CapturedRequests implements ForwardFrontEnd {
   }
 
   /** The observer sees each POST, because a model may be served at a path that no upstream covers. */
-  #report(kind: 'other' | 'unknown', method: string, host: Upstream, path: string): void {
+  #report({ upstream, unknownAt }: UncountedPlace, method: string, path: string): void {
     const { onUnknown, observer } = this.#listeners;
-    if (kind === 'unknown') onUnknown(host.name, path);
-    const posted = method === 'POST' && !AMBIGUOUS.test(path) ? URL.parse(host.origin + path) : null;
-    if (posted !== null)
-      observer?.seen({ host: hostOf(posted), port: portOf(posted), posted, isCaptured: true });
+    const url = new URL(upstream.origin);
+    const place = { host: hostOf(url), port: portOf(url) };
+    if (unknownAt !== undefined) {
+      onUnknown(upstream.name, path);
+      const warning = `requests to an unknown endpoint were not counted: govern them with --upstream ${unknownAt.name}=${unknownAt.name}+${url.origin}`;
+      // An agent's own service has many endpoints that call no model, so its host is only listed.
+      observer?.seen(unknownAt.isMixed ? place : { ...place, bypass: { upstream: unknownAt.name, warning } });
+    }
+    const posted = method === 'POST' && !AMBIGUOUS.test(path) ? URL.parse(url.origin + path) : null;
+    if (posted !== null) observer?.seen({ ...place, posted, isCaptured: true });
   }
 }
 

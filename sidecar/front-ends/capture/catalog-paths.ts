@@ -3,12 +3,12 @@
 
 import { type CatalogApi, isBelowPrefix } from '../../../core/providers/hosts.ts';
 import type { Service } from '../../protocol/protocol.ts';
-import { FREE_METHODS, routeOf } from '../../protocol/route.ts';
+import { routeOf } from '../../protocol/route.ts';
 
 /**
  * - governed: it calls a model, or probably does.
  * - other: it reads, or belongs to another service of the host.
- * - unknown: it changes something at an endpoint that Flyball does not know. It is forwarded, and reported.
+ * - unknown: it writes to an endpoint that Flyball does not know, or opens a WebSocket there. It is forwarded, and reported.
  */
 export type RequestKind = 'governed' | 'other' | 'unknown';
 
@@ -17,19 +17,25 @@ const OTHER_SERVICE_PATH = /\/(?:o?auth2?|login|mcp|sessions?|share|telemetry|us
 const MODEL_WORDS =
   /chat|completion|responses|messages|embed|image|audio|speech|tts|transcri|video|music|ocr|realtime|rerank|batches|generat|predict|inference\/|invocations|fine.?tun|-model$/i;
 
-/** Classifies a request to the provider of `api`, whose protocol is that of `service`. `path` has no query. */
+/** A request without its query. */
+export type CapturedRequest = {
+  readonly method: string;
+  readonly path: string;
+  readonly opensSocket?: boolean;
+};
+
+/** Classifies a request to the provider of `api`, whose protocol is that of `service`. */
 export function classifyRequest(
-  api: CatalogApi,
+  { provider, path: prefix }: CatalogApi,
   service: Service,
-  method: string,
-  path: string,
+  { method, path, opensSocket }: CapturedRequest,
 ): RequestKind {
-  const isBelow = isBelowPrefix(path, api.path);
-  if (api.provider.isShared && !isBelow) return 'other';
+  const isBelow = isBelowPrefix(path, prefix);
+  if (provider.isShared && !isBelow) return 'other';
   const { kind } = routeOf(service, method, path);
-  if (kind === 'free') return 'other';
-  if (kind !== 'unparsed' || api.provider.isShared) return 'governed';
-  if (OTHER_SERVICE_PATH.test(path)) return 'other';
-  // A read that is not free opens a WebSocket.
-  return FREE_METHODS.has(method) || MODEL_WORDS.test(path) ? 'governed' : 'unknown';
+  if (kind === 'free') return opensSocket && !provider.isMixed ? 'unknown' : 'other';
+  if (kind !== 'unparsed' || provider.isShared) return 'governed';
+  const suggestsModel = MODEL_WORDS.test(path);
+  if (OTHER_SERVICE_PATH.test(path)) return suggestsModel ? 'unknown' : 'other';
+  return suggestsModel || (isBelow && !provider.isMixed) ? 'governed' : 'unknown';
 }

@@ -41,7 +41,12 @@ export async function openCapture(
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
-  const hosts = new CapturedHosts({ ...table, options }, process.env);
+  // The rules of a forward proxy decide which hosts an agent may reach, and capture would take a host out of them.
+  const hosts = new CapturedHosts(
+    { ...table, options },
+    process.env,
+    ownProxy === undefined ? undefined : [],
+  );
   const wanted = hosts.names;
   const certificates = await certify(wanted);
   // A pod keeps its certificates when its sidecar is upgraded: a new CA would fail every captured call of its agents.

@@ -120,6 +120,20 @@ it('under --forward-proxy a model host is opened, and another host stays a count
   expect(calls).toEqual({ openai: 1, 'other.test': 1 });
 });
 
+it("under --forward-proxy, a rule on hosts still applies to the catalog's providers", async () => {
+  const limits = ['{name: hosts, unit: Concurrency, max: 0, match: {kinds: [HTTP, Tool]}}'];
+  const steps = [
+    'https://api.cloudflare.com/client/v4/zones',
+    'https://dashscope.aliyuncs.com/compatible-mode/v1/chat/completions',
+  ];
+  const { results, seen } = await runAgent(
+    steps.map((url) => `proxied ${url}`),
+    { flags: ['--forward-proxy'], limits },
+  );
+  expect(results).toEqual(steps.map(() => expect.not.stringMatching(/^200/)));
+  expect(seen).toEqual([]);
+});
+
 /** Prints these variables of the command. */
 const print = (names: string, env: NodeJS.ProcessEnv, ...flags: string[]) =>
   flyball(['run', ...ANY_PORTS, ...flags, '--', '/bin/sh', '-c', `echo "${names}"`], {

@@ -15,10 +15,10 @@ function read(...reports: readonly string[]) {
 }
 
 it.each([
-  ['https://llm.acme.test/api/v1/chat/completions', 'acme=openai+https://llm.acme.test/api/v1'],
-  ['https://llm.acme.test:8443/v2/responses', 'acme=openai+https://llm.acme.test:8443/v2'],
-  ['https://acme.test/anthropic/v1/messages', 'acme=anthropic+https://acme.test/anthropic'],
-  ['https://acme.test/v1beta/models/m:streamGenerateContent', 'acme=gemini+https://acme.test'],
+  ['https://llm.acme.test/api/v1/chat/completions', 'llm-acme=openai+https://llm.acme.test/api/v1'],
+  ['https://llm.acme.test:8443/v2/responses', 'llm-acme=openai+https://llm.acme.test:8443/v2'],
+  ['https://acme.test/anthropic/v1/messages', 'acme-anthropic=anthropic+https://acme.test/anthropic'],
+  ['https://acme.test/v1beta/models/m:streamGenerateContent', 'acme-gemini=gemini+https://acme.test'],
   ['https://acme.test/s3cr3t/v1/embeddings', 'acme=openai+https://acme.test/PATH'],
   ['https://llm.openai.test/v1/chat/completions', 'openai-host=openai+https://llm.openai.test/v1'],
   ['http://127.0.0.1:1234/v1/chat/completions', 'server=openai+http://127.0.0.1:1234/v1'],
@@ -81,4 +81,14 @@ it('at a captured host, only a request that looks like a model call is reported'
     return hosts.lists().bypasses.length + hosts.lists().otherHosts.length;
   };
   expect([post('/api/event_logging/batch'), post('/api/v1/chat/completions')]).toEqual([0, 1]);
+});
+
+it('takes a direct connection to a named upstream for a bypass', () => {
+  const hosts = new ContactedHosts(new Map([['gw', new URL('https://10.0.0.5:8443/v1')]]));
+  hosts.seen({ host: '10.0.0.5', port: 8443 });
+  hosts.seen({ host: '10.0.0.5', port: 22 });
+  expect(hosts.lists()).toMatchObject({
+    bypasses: [{ upstream: 'gw', port: 8443 }],
+    otherHosts: [{ port: 22 }],
+  });
 });

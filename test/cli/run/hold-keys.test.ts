@@ -5,7 +5,9 @@ import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { CapturedHosts } from '../../../sidecar/front-ends/capture/captured-hosts.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import type { OutgoingRequest } from '../../../sidecar/transport/http1/dispatcher.ts';
 import { KeyedDispatcher } from '../../../sidecar/upstream/keyed-dispatcher.ts';
+import type { Upstream } from '../../../sidecar/upstream/upstream.ts';
 import { openUpstreams, withHeldKeys } from '../../../sidecar/upstream/upstream-table.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -83,6 +85,7 @@ it('a key in an env file is reported', () => {
 
 const CALLS = [
   'https://api.openai.com/v1/chat/completions',
+  'https://eu.api.openai.com/v1/chat/completions',
   'https://api.groq.com/openai/v1/chat/completions',
   'https://gateway.test/mine/v1/chat/completions',
   'https://gateway.test/theirs/v1/chat/completions',
@@ -92,6 +95,8 @@ const CALLS = [
   'https://api.moonshot.ai/v1/chat/completions',
   'https://api.moonshot.cn/v1/chat/completions',
   'https://api.z.ai/api/coding/paas/v4/chat/completions',
+  'https://api.z.ai/api/paas/v4/files',
+  'https://api.z.ai/api/unknown',
   'https://gateway.ai.cloudflare.com/v1/theirs/gateway/openai/chat/completions',
   'https://mine.neon.test/v1/chat/completions',
   'https://ollama.com/v1/chat/completions',
@@ -99,7 +104,7 @@ const CALLS = [
 ];
 
 it.each([
-  [{ OPENAI_API_KEY: KEY }, ['https://api.openai.com/']],
+  [{ OPENAI_API_KEY: KEY }, ['https://api.openai.com/', 'https://eu.api.openai.com/']],
   [{ OPENAI_API_KEY: KEY, OPENAI_BASE_URL: 'https://gateway.test/mine/v1' }, ['https://gateway.test/mine/']],
   [{ GROQ_API_KEY: KEY, OPENAI_BASE_URL: 'https://api.groq.com/openai/v1' }, ['https://api.groq.com/']],
   [
@@ -108,7 +113,7 @@ it.each([
   ],
   [{ AZURE_API_KEY: KEY }, []],
   [{ MOONSHOT_API_KEY: KEY }, ['https://api.moonshot.ai/', 'https://api.moonshot.cn/']],
-  [{ ZAI_API_KEY: KEY }, ['https://api.z.ai/']],
+  [{ ZAI_API_KEY: KEY }, ['https://api.z.ai/api/coding/', 'https://api.z.ai/api/paas/v4/files']],
   [{ CLOUDFLARE_AI_GATEWAY_API_KEY: KEY }, []],
   [
     { NEON_AI_GATEWAY_TOKEN: KEY, NEON_AI_GATEWAY_BASE_URL: 'https://mine.neon.test' },
@@ -123,11 +128,37 @@ it.each([
   const own = ownUpstreams(env);
   const urls = own.kind === 'found' ? own.urls : new Map();
   const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, urls, SILENT);
-  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys), env);
+  const hosts = new CapturedHosts(withHeldKeys(table, hold(env, upstreams).keys, SILENT), env);
   const keyed = CALLS.filter((call) => {
     const { protocol, host, pathname } = new URL(call);
-    const place = hosts.find(protocol === 'http:' ? 'http' : 'https', host)?.find('POST', pathname);
-    return typeof place === 'object' && place.upstream.dispatcher instanceof KeyedDispatcher;
+    const place = hosts
+      .find(protocol === 'http:' ? 'http' : 'https', host)
+      ?.find({ method: 'POST', path: pathname });
+    return place?.upstream.dispatcher instanceof KeyedDispatcher;
   });
   expect(keyed).toEqual(expected.map((start) => expect.stringContaining(start)));
+});
+
+it('rejects a key inside a base URL, where a placeholder would corrupt the address', () => {
+  const env = { OPENAI_API_KEY: KEY, OPENAI_BASE_URL: `https://gateway.test/${KEY}/v1` };
+  expect(holdKeys([], env, undefined)).toEqual({
+    kind: 'invalid',
+    problem: expect.stringMatching(/^OPENAI_BASE_URL contains/),
+  });
+});
+
+it('warns once when a placeholder is forwarded to a provider that may not have the key', () => {
+  const { keys, env } = hold({ OPENAI_API_KEY: KEY });
+  const warnings: object[] = [];
+  const table = openUpstreams(defaultSettings(), PROVIDERS, new Map(), SILENT);
+  const { heldKeys } = withHeldKeys(table, keys, { warn: (_, fields) => warnings.push({ ...fields }) });
+  const sent: OutgoingRequest[] = [];
+  const dispatcher = { dispatch: (request: OutgoingRequest) => sent.push(request) } as never;
+  const request = { target: '/', fields: ['authorization', `Bearer ${env.OPENAI_API_KEY}`] } as never;
+  for (const name of ['openai', 'groq']) {
+    const upstream = heldKeys?.attach({ ...(table.upstreams.get(name) as Upstream), dispatcher });
+    for (const _ of [1, 2]) upstream?.dispatcher.dispatch(request, {} as never);
+  }
+  expect(sent.map(({ fields }) => fields.join().includes(KEY))).toEqual([true, true, false, false]);
+  expect(warnings).toEqual([{ upstream: 'groq', address: 'https://api.groq.com' }]);
 });

@@ -219,7 +219,7 @@ describe('flyball run --join', () => {
     expect(again.err).toContain('flyball: what coder spent\n');
     expect(rowsOf(again.err)).toEqual([['coder', 'openai', 'gpt-5-mini', '2', '0', '1']]);
     const idle = await joinedRun(url, 'coder', ['true'], { flags: ['--summary', 'json'] }).finished;
-    expect(idle.err).toBe('{"exitCode":0,"usage":[]}\n');
+    expect(JSON.parse(idle.err)).toMatchObject({ exitCode: 0, usage: [], governedCalls: 0 });
   });
 
   it('counts a call that its command left open when it ended', async () => {

@@ -12,6 +12,7 @@ import { modelPath } from '../../read-request/other-models.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import { readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { toMarker } from '../../tool-calls/tool-dialect.ts';
 
 const FIELDS = new JsonKeyTable(['prompt', 'maxOutputTokens', 'tools', 'responseFormat', 'providerOptions']);
 type Field = (typeof FIELDS.names)[number];
@@ -19,6 +20,9 @@ type Field = (typeof FIELDS.names)[number];
 const GATEWAY = new JsonKeyTable(['gateway']);
 const GATEWAY_FIELDS = new JsonKeyTable(['user', 'serviceTier']);
 const FALLBACKS = modelPath(['gateway', 'anthropic'], ['models', 'fallbacks']);
+
+/** The id of a tool that runs another model, or an escape that could hide it. */
+const ADVISOR = toMarker(/advisor_\d/);
 
 /** How deep in `prompt` a file has its `data`: in a message's content, and in the content of a tool result. */
 const FILE_DEPTHS = [4, 7];
@@ -85,7 +89,7 @@ class LanguageModelRequest implements RequestReader<Field> {
     const scan = this.#scan;
     const start = scan.pos;
     this.#hasProviderTools = (yield* this.#input.readTools((type) => type === 'function')) > 0;
-    if (this.#hasProviderTools && scan.bytes.subarray(start, scan.pos).includes('"anthropic.advisor_'))
+    if (this.#hasProviderTools && ADVISOR.test(scan.bytes.toString('latin1', start, scan.pos)))
       this.#input.otherModels.add(UNREADABLE_MODEL, 'unreported-helper');
   }
 

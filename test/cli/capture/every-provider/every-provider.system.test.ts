@@ -183,11 +183,13 @@ it('forwards the other requests of a shared host unchanged, and reports an unkno
     send('GET', 'https://opencode.ai/docs/images/logo.png'),
     send('POST', 'https://api.githubcopilot.com/mcp/'),
     send('POST', 'https://api.cline.bot/api/v1/auth/refresh'),
-    send('POST', 'https://api.deepseek.com/v1/novel/secret-id'),
-    send('POST', 'https://api.deepseek.com/v1/other'),
+    send('PUT', 'https://api.cloudflare.com/client/v4/accounts/acme/storage/kv/%41%2F..%2Fb'),
+    send('POST', 'https://api.minimax.io/v1/novel/secret-id'),
+    send('POST', 'https://api.minimax.io/v1/other'),
   ];
   const denied = [
     send('POST', 'https://api.cohere.com/v2/chat'),
+    send('POST', 'https://gateway.ai.cloudflare.com/v1/acme/main'),
     send('POST', 'https://api.cloudflare.com/client/v4/accounts/acme/ai/run/@cf/meta/llama'),
   ];
   const policy = policyOf(BUDGETS);
@@ -201,9 +203,14 @@ it('forwards the other requests of a shared host unchanged, and reports an unkno
   expect(governed.results.slice(others.length)).toEqual(
     denied.map(() => expect.stringMatching(/^403 .*ROUTE_NOT_METERED/)),
   );
-  expect(governed.usage.map(({ upstream }) => upstream).toSorted()).toEqual(['cloudflare', 'cohere']);
-  expect(governed.err.match(/.*unknown endpoint.*/g)).toEqual([
-    expect.stringContaining('api.deepseek.com/v1/novel'),
+  expect(governed.usage.map(({ upstream }) => upstream).toSorted()).toEqual([
+    'cloudflare',
+    'cloudflare-ai-gateway',
+    'cohere',
+  ]);
+  expect(governed.err.match(/.*unknown endpoint of.*/g)).toEqual([
+    expect.stringContaining('api.minimax.io/v1/novel'),
   ]);
   expect(governed.err).not.toContain('secret-id');
+  expect(governed.err).toMatch(/"bypasses":\[\{"host":"api\.minimax\.io"[^}]*\}\]/);
 });

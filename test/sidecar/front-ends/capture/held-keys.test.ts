@@ -14,8 +14,8 @@ it.each([
   const ofContainers = new Map([['openai.1', new URL('https://gateway.test/v1')]]);
   const hosts = new CapturedHosts(openUpstreams(settings, PROVIDERS, ofContainers, SILENT), {});
   const keyed = ['api.openai.com', 'eu.api.openai.com', 'gateway.test'].filter((name) => {
-    const place = hosts.find('https', name)?.find('POST', '/v1/chat/completions');
-    return typeof place === 'object' && place.upstream.dispatcher instanceof KeyedDispatcher;
+    const place = hosts.find('https', name)?.find({ method: 'POST', path: '/v1/chat/completions' });
+    return place?.upstream.dispatcher instanceof KeyedDispatcher;
   });
   expect(keyed).toEqual([meant]);
 });

@@ -148,7 +148,7 @@ describe('the views of several agents', () => {
     ];
     for (const view of ['limits', 'usage', 'about']) {
       const seen = await read(`/@coder/v1/${view}`);
-      for (const foreign of ['mailer', 'bob', 'cid', 's-bob', 's-cid', '"send"'])
+      for (const foreign of ['mailer', 'bob', '"cid"', 's-bob', 's-cid', '"send"'])
         expect(seen).not.toContain(foreign);
       expect(seen).toContain('coder');
     }

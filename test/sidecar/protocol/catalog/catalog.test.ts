@@ -20,8 +20,8 @@ function open(upstreams = new Map()) {
   const hosts = new CapturedHosts(table, {});
   const captured = (url: string) => {
     const { host, pathname } = new URL(url);
-    const place = hosts.find('https', host)?.find('POST', pathname);
-    return typeof place === 'object' ? place.upstream : undefined;
+    const place = hosts.find('https', host)?.find({ method: 'POST', path: pathname });
+    return place !== undefined && 'rest' in place ? place.upstream : undefined;
   };
   return { ...table, captured };
 }
@@ -50,6 +50,18 @@ it('opens a default upstream on demand, but none for a host that serves unrelate
   expect(
     ['cloudflare', 'databricks', 'elevenlabs', 'constructor'].flatMap((name) => catalog.get(name) ?? []),
   ).toEqual([]);
+});
+
+it('governs an unknown write below a base URL, and every write at a provider that the user has named', () => {
+  const urls = [
+    'https://api.perplexity.ai/v1/sonar',
+    'https://api.minimax.io/v1/t2a_v2',
+    'https://api.cline.bot/api/v1/tasks',
+  ];
+  expect(urls.map(open().captured).map(Boolean)).toEqual([true, false, false]);
+  expect(open(named('minimax', 'https://api.minimax.io', 'minimax')).captured(urls[1] ?? '')?.name).toBe(
+    'minimax',
+  );
 });
 
 it('tells the providers at one host apart by their paths', () => {

@@ -197,7 +197,10 @@ describe('limits, metrics and usage have what the provider bills', () => {
     expect(micros).toBeGreaterThan(0);
     expect(await readUsed(governed)).toEqual({ tokens, dollars: micros });
     expect(await readMetric(governed, 'flyball_spend_micros_total')).toBe(micros);
-    expect(await (await fetch(`${governed.url}/v1/usage`)).text()).toContain(String(micros));
+    const { usage } = (await (await fetch(`${governed.url}/v1/usage`)).json()) as {
+      usage: { spendMicros: number }[];
+    };
+    expect(usage.reduce((sum, row) => sum + row.spendMicros, 0)).toBe(micros);
   });
 
   it('and so has the decision log, where a price from the request is no estimate', async () => {
