@@ -20,7 +20,7 @@ it.each([
   ['https://acme.test/anthropic/v1/messages', 'acme-anthropic=anthropic+https://acme.test/anthropic'],
   ['https://acme.test/v1beta/models/m:streamGenerateContent', 'acme-gemini=gemini+https://acme.test'],
   ['https://acme.test/s3cr3t/v1/embeddings', 'acme=openai+https://acme.test/PATH'],
-  ['https://llm.openai.test/v1/chat/completions', 'openai-host=openai+https://llm.openai.test/v1'],
+  ['https://api.openai.test/v1/chat/completions', 'openai-host=openai+https://api.openai.test/v1'],
   ['http://127.0.0.1:1234/v1/chat/completions', 'server=openai+http://127.0.0.1:1234/v1'],
 ])('a POST to %s is a bypass, which --upstream %s governs', (url, flag) => {
   const { bypasses, otherHosts } = read(

@@ -93,6 +93,6 @@ it('a request of node:http to a local model server is reported, even if the agen
   const script = `import { request } from 'node:http';
     request('${url}/v1/messages?key=SECRET', { method: 'POST' }, () => process.kill(process.pid, 'SIGKILL')).end();`;
   const { err } = await flyball([...ANY_PORTS, '--', ...nodeCommand(script)]);
-  expect(err).toContain(`--upstream server=anthropic+${url}\n`);
+  expect(err).toContain(`--upstream server-anthropic=anthropic+${url}\n`);
   expect(err).not.toContain('SECRET');
 });

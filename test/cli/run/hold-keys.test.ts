@@ -65,7 +65,7 @@ it.each([
     'hooks',
     /AZURE_OPENAI_API_KEY will be rejected.*--upstream azure=azure\+URL/,
   ],
-  [{ DEEPSEEK_API_KEY: KEY }, 'off', /only capture reaches deepseek/],
+  [{ DEEPSEEK_API_KEY: KEY }, 'off', /unless they go to .FLYBALL_URL.deepseek/],
   [{ OPENAI_API_KEY: KEY, FAL_KEY: 'a', HF_TOKEN: 'b' }, 'hooks', /does not cover FAL_KEY, HF_TOKEN:/],
   [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, 'off', /AWS_BEARER_TOKEN_BEDROCK will be rejected/],
   [
