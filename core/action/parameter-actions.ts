@@ -5,11 +5,9 @@ import { isMap } from '../common/plain-value.ts';
 import { ACTIONS, isNameOf, type RestrictedAction } from './actions.ts';
 import { actionsOfCommands, type Commands, textsOf } from './argument-actions.ts';
 import { actionsOfPatch } from './shell-actions.ts';
-import { ARGUMENT_LIST, DELETION, LANGUAGE } from './tool-schema.ts';
+import { ARGUMENT_LIST, DELETION, OTHER_LANGUAGE } from './tool-schema.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
-
-const OTHER_LANGUAGE = /^(?:python|javascript|typescript|node|ruby|r|java|go|sql)\d*$/i;
 
 /** Each action of each policy checks the same arguments. */
 const known = new WeakMap<
@@ -37,18 +35,19 @@ export function actionsOfParameters(
 /** A parameter, and the object that has its value. */
 type Given = ActionParameter & { readonly holder: Arguments };
 
-function commandsOf({ kind, name, holder }: Given): Commands {
+function commandsOf({ kind, name, language, holder }: Given): Commands {
   const value = holder[name];
   if (kind === 'commands') return { lines: textsOf([value].flat()), words: [] };
-  if (kind !== 'command' || isOtherLanguage(holder)) return { lines: [], words: [] };
+  if (kind !== 'command' || isOtherLanguage(holder, language)) return { lines: [], words: [] };
   if (Array.isArray(value)) return { lines: [], words: textsOf(value) };
   const rest = valuesOf(holder, ARGUMENT_LIST).find(Array.isArray);
   return { lines: textsOf([value]), words: rest === undefined ? [] : textsOf([value].concat(rest)) };
 }
 
-/** Python's `del x` deletes no file. */
-function isOtherLanguage(holder: Arguments): boolean {
-  return textsOf(valuesOf(holder, LANGUAGE)).some((language) => OTHER_LANGUAGE.test(language));
+/** Python's `del x` deletes no file. A tool ignores a language that its schema does not declare. */
+function isOtherLanguage(holder: Arguments, parameter: string | undefined): boolean {
+  const language = parameter && holder[parameter];
+  return typeof language === 'string' && OTHER_LANGUAGE.test(language);
 }
 
 function valuesOf(holder: Arguments, pattern: RegExp): unknown[] {

@@ -2,15 +2,14 @@
 // parameters are alike.
 
 import type { ActionParameter, ParameterKind } from '../call/action-parameter.ts';
-import { isMap, listOf, mapOf } from '../common/plain-value.ts';
+import { mapOf } from '../common/plain-value.ts';
 import { ACTIONS, isNameOf, toSnakeCase } from './actions.ts';
+import { type Form, MAX_NAME_LENGTH, type Parameter, SchemaReader } from './schema-reader.ts';
+import { type Purpose, purposeOf } from './tool-purpose.ts';
 
-/** These bound the time for one schema, which may refer to itself, and the size of the result. */
+/** These bound the size of the result, for a schema that may refer to itself. */
 const MAX_DEPTH = 3;
-const MAX_VISITS = 2_048;
 const MAX_PARAMETERS = 16;
-const MAX_NAME_LENGTH = 64;
-const MAX_DESCRIPTION_LENGTH = 200;
 
 // All patterns of names are for snake case.
 const COMMAND =
@@ -19,14 +18,19 @@ const COMMANDS = /^(?:(?:shell|bash|terminal)_)?(?:commands|cmds)$/;
 const PROGRAM = /^(?:program|executable|binary)$/;
 /** The words that follow a command or a program. */
 export const ARGUMENT_LIST = /^(?:args|arguments|argv)$/;
-/** These are commands only if the tool's name or their description says so. */
+/** These are commands only if the tool's purpose or their description says so. */
 const ANY_INPUT = /^(?:input|stdin|script|code|line|chars|keys|keystrokes|data|text|literal)$/;
-const SHELL_TOOL =
-  /(?:^|_)(?:shell|bash|sh|zsh|powershell|pwsh|terminal|tmux|pty|stdin)(?:_|$)|(?:^|_)process$/;
 const SHELL_DESCRIPTION = /^[^.]*\b(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)/i;
+/** A description that makes a parameter of any name a command. */
+const IS_COMMAND =
+  /^(?:(?:the|an?|exact|full|complete|single|raw) )*(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)(?: line| string)?(?: to | that | which |\s*(?:[.,:;(]|$))/i;
+/** What a shell tool takes beside its command. */
+const SETTING =
+  /(?:^|_)(?:cwd|workdir|dir|directory|path|description|explanation|reason|justification|timeout|id|name|session|user|host|shell|env)$/;
 /** The parameter that names the language of a script. */
-export const LANGUAGE = /^(?:language|lang|runtime|interpreter)$/;
+const LANGUAGE = /^(?:language|lang|runtime|interpreter)$/;
 const SHELL_LANGUAGE = /^(?:shell|bash|sh|zsh|powershell|pwsh)$/i;
+export const OTHER_LANGUAGE = /^(?:python|javascript|typescript|node|ruby|r|java|go|sql)\d*$/i;
 
 const PATCH = /^patch(?:es|_text|_content)?$/;
 /** A tool that only reviews a diff deletes nothing. */
@@ -43,142 +47,139 @@ const FILE_DESCRIPTION = /\b(?:file|directory|folder)/i;
 const PART_OF_FILE = /(?:^|_)(?:lines?|cell|range|key|section)(?:_|$)/;
 const DELETING_TOOL = /(?:^|_)(?:delete|remove|rm|unlink|trash|erase)(?:_(?:paths?|items?|entry))?$/;
 
-type Schema = Readonly<Record<string, unknown>>;
+/** A tool as a request declares it. Any value is accepted as its description and its schema. */
+export type DeclaredTool = {
+  readonly name: string;
+  readonly description?: unknown;
+  readonly schema?: unknown;
+};
 
-/** A parameter, with every schema that its value, or an item of its value, may have. */
-type Parameter = { readonly name: string; readonly words: string; readonly forms: readonly Schema[] };
+export type FoundParameters = {
+  readonly parameters: readonly ActionParameter[];
+  /** False if the schema is too large, so that parameters may be missing. */
+  readonly isComplete: boolean;
+};
 
-/** The parameters of a tool that can perform an action, after those that are `known`. Accepts any value as a schema. */
+/** The parameters of a tool that can perform an action, after those that are `known`. */
 export function findActionParameters(
-  toolName: string,
-  schema: unknown,
+  { name: toolName, description, schema }: DeclaredTool,
   known: readonly ActionParameter[] = [],
-): readonly ActionParameter[] {
+): FoundParameters {
+  const purpose = purposeOf(toolName, description);
+  if (purpose === 'analyzes') return { parameters: known, isComplete: true };
   const tool = toSnakeCase(toolName.slice(-MAX_NAME_LENGTH));
   const reader = new SchemaReader(mapOf(schema));
   const found = [...known];
   // Breadth first, so that a large nested schema cannot use up the visits before the top level is read.
-  const queue: { parents: string[]; forms: readonly Schema[] }[] = [
+  const queue: { parents: string[]; forms: readonly Form[] }[] = [
     { parents: [], forms: reader.formsOf(schema) },
   ];
   for (const { parents, forms } of queue) {
     const siblings = reader.parametersOf(forms);
-    const scope = toScope(tool, siblings);
+    const scope = toScope({ tool, purpose }, siblings, parents.length === 0);
     for (const parameter of siblings) {
       const { name } = parameter;
       const kind = kindOf(parameter, scope);
-      if (kind !== undefined) found.push({ parents, name, kind });
-      if (parents.length < MAX_DEPTH && parameter.forms.some(({ properties }) => properties))
+      if (kind !== undefined) found.push({ parents, name, kind, language: scope.language });
+      if (parents.length < MAX_DEPTH && parameter.forms.some(({ properties }) => properties.length > 0))
         queue.push({ parents: [...parents, name], forms: parameter.forms });
     }
   }
-  return found.slice(0, MAX_PARAMETERS);
+  return {
+    parameters: found.slice(0, MAX_PARAMETERS),
+    isComplete: reader.isComplete && found.length <= MAX_PARAMETERS,
+  };
 }
 
 /** What the tool and the parameters of one object say about each of them. */
 type Scope = {
   readonly tool: string;
+  readonly purpose: Purpose;
   readonly hasArguments: boolean;
   readonly hasShellLanguage: boolean;
-  /** The parameter with the path of a whole file; undefined if there is none. */
+  /** The name of the parameter with which a call can choose a language that is not a shell. */
+  readonly language: string | undefined;
+  /** The only parameter that can be the command of a tool that runs commands. */
+  readonly onlyText: Parameter | undefined;
+  /** The parameter with the path of a whole file; undefined if there is none, or if the tool acts on something else. */
   readonly path: Parameter | undefined;
 };
 
-function toScope(tool: string, siblings: readonly Parameter[]): Scope {
+function toScope(
+  { tool, purpose }: Pick<Scope, 'tool' | 'purpose'>,
+  siblings: readonly Parameter[],
+  isTopLevel: boolean,
+): Scope {
+  const isFileTool = FILE_TOOL.test(tool);
   const isPath = (each: Parameter): boolean =>
     FILE_PATH.test(each.words) ||
-    (ANY_PATH.test(each.words) &&
-      (FILE_TOOL.test(tool) || DELETION.test(tool) || says(each, FILE_DESCRIPTION)));
+    (ANY_PATH.test(each.words) && (isFileTool || DELETION.test(tool) || says(each, FILE_DESCRIPTION)));
+  // `manage_label` removes its `label`, not its `folder`.
+  const isOtherObject = ({ words }: Parameter): boolean =>
+    PART_OF_FILE.test(words) ||
+    (!isFileTool && !OPERATION.test(words) && tool.endsWith(`_${words.replace(/_(?:id|name)$/, '')}`));
   const path = siblings.find(isPath);
+  const languages = siblings.filter(({ words }) => LANGUAGE.test(words));
+  const texts =
+    purpose === 'runsShell' && isTopLevel
+      ? siblings.filter((each) => isText(each) && !SETTING.test(each.words))
+      : [];
   return {
     tool,
+    purpose,
     hasArguments: siblings.some(({ words }) => ARGUMENT_LIST.test(words)),
-    hasShellLanguage: siblings.some(
-      (each) => LANGUAGE.test(each.words) && choicesOf(each).some((choice) => SHELL_LANGUAGE.test(choice)),
-    ),
-    path: path && !siblings.some(({ words }) => PART_OF_FILE.test(words)) ? path : undefined,
+    hasShellLanguage: languages.some(offersShell),
+    language: languages.find((each) => isText(each) || offersOtherLanguage(each))?.name,
+    onlyText: texts.length === 1 ? texts[0] : undefined,
+    path: path && !siblings.some(isOtherObject) ? path : undefined,
   };
 }
 
 function kindOf(parameter: Parameter, scope: Scope): ParameterKind | undefined {
-  const { words, forms } = parameter;
-  const operation = OPERATION.test(words) ? operationOf(choicesOf(parameter), scope) : undefined;
-  if (operation !== undefined || !forms.some(isFreeText)) return operation;
+  const { words } = parameter;
+  const operation = OPERATION.test(words) ? operationOf(parameter, scope) : undefined;
+  if (operation !== undefined || !isText(parameter)) return operation;
   if (COMMANDS.test(words)) return 'commands';
   if (isCommand(parameter, scope)) return 'command';
+  if (scope.purpose === 'reads') return undefined;
   if (PATCH.test(words) || (DIFF.test(words) && PATCH_TOOL.test(scope.tool))) return 'patch';
   return parameter === scope.path && DELETING_TOOL.test(scope.tool) ? 'deletedPath' : undefined;
 }
 
-function operationOf(choices: readonly string[], { path }: Scope): ParameterKind | undefined {
-  if (path !== undefined && choices.some((choice) => DELETION.test(choice))) return 'fileOperation';
-  return choices.some((choice) => ACTIONS.some((action) => isNameOf(action, choice)))
-    ? 'operation'
-    : undefined;
+function operationOf(parameter: Parameter, { path, purpose }: Scope): ParameterKind | undefined {
+  if (purpose === 'reads') return undefined;
+  if (path !== undefined && offersDeletion(parameter)) return 'fileOperation';
+  return offersAction(parameter) ? 'operation' : undefined;
 }
 
-function isCommand(parameter: Parameter, { tool, hasArguments, hasShellLanguage }: Scope): boolean {
+function isCommand(parameter: Parameter, scope: Scope): boolean {
   const { words } = parameter;
-  if (COMMAND.test(words) || (hasArguments && PROGRAM.test(words))) return true;
-  return (
-    ANY_INPUT.test(words) && (hasShellLanguage || SHELL_TOOL.test(tool) || says(parameter, SHELL_DESCRIPTION))
-  );
+  if (COMMAND.test(words) || (scope.hasArguments && PROGRAM.test(words))) return true;
+  if (parameter === scope.onlyText || says(parameter, IS_COMMAND)) return true;
+  const isShell = scope.hasShellLanguage || scope.purpose === 'runsShell' || scope.purpose === 'feedsShell';
+  return ANY_INPUT.test(words) && (isShell || says(parameter, SHELL_DESCRIPTION));
+}
+
+function isText({ forms }: Parameter): boolean {
+  return forms.some(({ isFreeText }) => isFreeText);
 }
 
 function says({ forms }: Parameter, pattern: RegExp): boolean {
-  return forms.some(
-    ({ description }) =>
-      typeof description === 'string' && pattern.test(description.slice(0, MAX_DESCRIPTION_LENGTH)),
-  );
+  return forms.some(({ description }) => pattern.test(description));
 }
 
-function choicesOf({ forms }: Parameter): string[] {
-  return forms
-    .flatMap((form) => [...listOf(form.enum).slice(0, MAX_VISITS), form.const])
-    .filter((choice) => typeof choice === 'string')
-    .filter(({ length }) => length <= MAX_NAME_LENGTH);
-}
+const offersShell = anyChoice((choice) => SHELL_LANGUAGE.test(choice));
+const offersOtherLanguage = anyChoice((choice) => OTHER_LANGUAGE.test(choice));
+const offersDeletion = anyChoice((choice) => DELETION.test(choice));
+const offersAction = anyChoice((choice) => ACTIONS.some((action) => isNameOf(action, choice)));
 
-/** Gemini writes types in upper case. A schema that says nothing about its value accepts a string too. */
-function isFreeText(form: Schema): boolean {
-  if (form.enum !== undefined || form.const !== undefined) return false;
-  if (form.type !== undefined)
-    return [form.type].flat().some((type) => type === 'string' || type === 'STRING');
-  return (form.$ref ?? form.anyOf ?? form.oneOf ?? form.allOf ?? form.properties ?? form.items) === undefined;
-}
-
-/** Follows the references and alternatives of one schema, for at most `MAX_VISITS` steps. */
-class SchemaReader {
-  readonly #definitions: Schema;
-  #visitsLeft = MAX_VISITS;
-
-  constructor(root: Schema) {
-    this.#definitions = mapOf(root.$defs ?? root.definitions);
-  }
-
-  formsOf(schema: unknown): Schema[] {
-    const forms = new Set<Schema>();
-    const add = (form: unknown): void => {
-      if (isMap(form) && this.#visitsLeft-- > 0) forms.add(form);
-    };
-    add(schema);
-    for (const { $ref, items, anyOf, oneOf, allOf } of forms) {
-      if (typeof $ref === 'string') add(this.#definitions[$ref.slice($ref.lastIndexOf('/') + 1)]);
-      add(items);
-      for (const alternatives of [anyOf, oneOf, allOf])
-        if (Array.isArray(alternatives)) alternatives.slice(0, Math.max(0, this.#visitsLeft)).forEach(add);
-    }
-    return [...forms];
-  }
-
-  parametersOf(forms: readonly Schema[]): Parameter[] {
-    const parameters: Parameter[] = [];
-    for (const { properties } of forms) {
-      if (this.#visitsLeft <= 0 || !isMap(properties)) continue;
-      for (const name of Object.keys(properties).slice(0, this.#visitsLeft))
-        if (this.#visitsLeft-- > 0 && name.length <= MAX_NAME_LENGTH)
-          parameters.push({ name, words: toSnakeCase(name), forms: this.formsOf(properties[name]) });
-    }
-    return parameters;
-  }
+/** Tests whether a parameter has such a choice. Memoized by form, because many parameters may refer to one long enum. */
+function anyChoice(test: (choice: string) => boolean): (parameter: Parameter) => boolean {
+  const known = new WeakMap<Form, boolean>();
+  return ({ forms }) =>
+    forms.some((form) => {
+      const result = known.get(form) ?? form.choices.some(test);
+      known.set(form, result);
+      return result;
+    });
 }

@@ -16,4 +16,6 @@ export type ActionParameter = {
   readonly parents: readonly string[];
   readonly name: string;
   readonly kind: ParameterKind;
+  /** The declared parameter beside it with which a call can choose a language that is not a shell. */
+  readonly language: string | undefined;
 };

@@ -129,6 +129,8 @@ export type Offer = {
   readonly isFixed?: boolean;
   /** The JSON Schema of its arguments, by which `restrictedActions` recognizes shell and file tools. */
   readonly schema?: unknown;
+  /** Its description, which may say that it runs shell commands. */
+  readonly description?: unknown;
   /** Its type, if the API's `Classifier` does not know that. It is reported. */
   readonly unknownType?: string | undefined;
 };

@@ -238,12 +238,14 @@ export class ModelTurn implements ResponseGuard {
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());
     this.#alwaysRun = [];
     const offered: Offer[] = [];
+    let hasForced = false;
     let ofFirst: Denial | undefined;
     let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
       if (offer.unknownType) this.#reportUnknown(offer.unknownType);
       offered.push(offer);
+      hasForced ||= isForced;
       const offerDenial = offer.isFixed ? undefined : offers.denialOf(offer);
       if (offerDenial === undefined) return true;
       this.#removed.add(toPlainName(offer.names[0] ?? ''));
@@ -252,7 +254,7 @@ export class ModelTurn implements ResponseGuard {
       return false;
     });
     if (policies.toolPolicies.restrictsActions)
-      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, offered);
+      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, offered, hasForced);
     const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
     const advice = 'The request forces this tool: let the model choose.';
     return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };

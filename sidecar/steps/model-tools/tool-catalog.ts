@@ -8,28 +8,24 @@ import { isRecognizedByName } from '../../../core/policy/restriction.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
+import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
+import { UnrecognizedTools } from './unrecognized-tools.ts';
 
 /** The parameters of a tool with these names that can perform an action; undefined if it has none. */
 export type ParameterLookup = (names: readonly string[]) => readonly ActionParameter[] | undefined;
-
-/** Names of agents and types come from outside. Beyond this many of each, there are no more warnings. */
-const MAX_WARNED = 256;
-const MAX_REMEMBERED_TOOLS = 512;
-/** Providers allow 128 characters. */
-const MAX_NAME_LENGTH = 256;
-/** The most tools that a warning names. */
-const MAX_NAMED = 8;
 
 export class ToolCatalog {
   readonly #log: Pick<Log, 'warn'>;
   /** By agent and tool. A conversation that the provider stores may call tools that only an earlier request offered. */
   readonly #parameters = new BoundedMap<readonly ActionParameter[]>(MAX_REMEMBERED_TOOLS);
-  /** The agents that have offered a recognized tool, or were warned about. */
-  readonly #checkedAgents = new Set<string>();
+  readonly #unrecognized: UnrecognizedTools;
+  /** The tools whose schema was reported as too large. */
+  readonly #partial = new Set<string>();
   readonly #unknownTypes = new Set<string>();
 
   constructor(log: Pick<Log, 'warn'>) {
     this.#log = log;
+    this.#unrecognized = new UnrecognizedTools(log);
   }
 
   /** Warns once about a type of tool or call that the API's `Classifier` does not know. */
@@ -42,25 +38,30 @@ export class ToolCatalog {
       );
   }
 
-  /** Reads the schemas of the tools in one request. The result also knows the tools of the agent's earlier requests. */
-  learn(agent: string, offers: readonly Offer[]): ParameterLookup {
+  /**
+   * Reads the schemas of the tools in one request. `isForced` is true if the request names the tool to call. The result
+   * also knows the tools of the agent's earlier requests.
+   */
+  learn(agent: string, offers: readonly Offer[], isForced = false): ParameterLookup {
     const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
     const found = new Map<string, readonly ActionParameter[]>();
-    for (const { names, schema } of own) {
+    for (const { names, schema, description } of own) {
       if (schema === undefined) continue;
       // Namespaces may have tools of the same name.
       const key = keyOf(agent, names);
-      const parameters = findActionParameters(names[0] ?? '', schema, found.get(key));
+      const tool = { name: names[0] ?? '', description, schema };
+      const { parameters, isComplete } = findActionParameters(tool, found.get(key));
+      if (!isComplete) this.#reportPartial(agent, names);
       found.set(key, parameters);
       if (parameters.length > 0) this.#parameters.setNewest(key, parameters);
       else this.#parameters.delete(key);
     }
-    if (own.length > 0 && isNew(this.#checkedAgents, agent)) {
-      const isRecognized = ({ names }: Offer): boolean =>
-        isRecognizedByName(names) || Boolean(found.get(keyOf(agent, names))?.length);
-      if (!own.some(isRecognized)) this.#warnAboutUnrecognized(agent, own);
-    }
+    const hasRecognized = own.some(
+      ({ names }) => isRecognizedByName(names) || Boolean(found.get(keyOf(agent, names))?.length),
+    );
+    const onCall = this.#unrecognized.check(agent, { offers: own, hasRecognized, isForced });
     return (names) => {
+      onCall?.();
       // The last name is the one that the model wrote. OpenClaw repairs it, and runs the tool with an earlier one.
       const parameters = names
         .map((name) => keyOf(agent, [name]))
@@ -70,21 +71,11 @@ export class ToolCatalog {
     };
   }
 
-  #warnAboutUnrecognized(agent: string, offers: readonly Offer[]): void {
-    const names = offers.slice(0, MAX_NAMED).map(({ names }) => toPlainName(names.at(-1) ?? ''));
-    this.#log.warn(
-      'restrictedActions recognizes none of the tools that the agent offers: name them in restrictedTools or restrictedCalls',
-      { agent, count: offers.length, name: names.join(' ') },
-    );
+  #reportPartial(agent: string, names: readonly string[]): void {
+    if (isNew(this.#partial, keyOf(agent, names)))
+      this.#log.warn(
+        'the schema of a tool is too large, so restrictedActions may not check all its parameters. If the tool runs commands or deletes files, add it to restrictedTools or restrictedCalls',
+        { agent, name: toPlainName(names.at(-1) ?? '') },
+      );
   }
-}
-
-function keyOf(agent: string, names: readonly string[]): string {
-  return JSON.stringify([agent, names.at(-1)?.slice(0, MAX_NAME_LENGTH)]);
-}
-
-function isNew(seen: Set<string>, value: string): boolean {
-  if (seen.has(value) || seen.size >= MAX_WARNED) return false;
-  seen.add(value);
-  return true;
 }

@@ -14,7 +14,7 @@ const FILES = object({ action: choice('read', 'delete'), path: TEXT });
 type Row = [tool: string, schema: object, args: Record<string, unknown>];
 
 function actionsOf(...[tool, schema, args]: Row): string[] {
-  return [...new Set(actionsOfParameters(findActionParameters(tool, schema), args))];
+  return [...new Set(actionsOfParameters(findActionParameters({ name: tool, schema }).parameters, args))];
 }
 
 it.each<Row>([
@@ -34,6 +34,16 @@ it.each<Row>([
   ['go', object({ input: { ...TEXT, description: 'The shell command to run.' } }), { input: 'rm a' }],
   ['write_bash', object({ input: TEXT }), { input: 'rm a\n' }],
   ['execute', SCRIPT, { language: 'bash', code: 'rm a' }],
+  ['go', object({ command: TEXT }), { command: 'rm a', language: 'python' }],
+  ['execute', SCRIPT, { language: 'bash', lang: 'python', code: 'rm a' }],
+  ['go', object({ command: TEXT, language: choice('en', 'de') }), { command: 'rm a', language: 'python' }],
+  ['run_bash', object({ query: TEXT }), { query: 'rm a' }],
+  ['shellExec', object({ what: TEXT, cwd: TEXT }), { what: 'rm a' }],
+  ['box', object({ q: { ...TEXT, description: 'The shell command to run' } }), { q: 'rm a' }],
+  ['interact_with_process', object({ input: TEXT }), { input: 'rm a' }],
+  ['get_output', object({ command: TEXT }), { command: 'rm a' }],
+  ['review_and_run', object({ command: TEXT }), { command: 'rm a' }],
+  ['mcp__review__go', object({ command: TEXT }), { command: 'rm a' }],
   ['change', object({ patchText: TEXT }), { patchText: '*** Delete File: a' }],
   ['apply_diff', object({ diff: TEXT }), { diff: DIFF }],
   ['file_manager', FILES, { action: 'delete', path: 'a' }],
@@ -57,6 +67,20 @@ it.each<Row>([
   ['json_edit', FILES, { action: 'delete', path: '/a' }],
   ['edit_file', object({ ...FILES.properties, line: {} }), { action: 'delete', path: 'a', line: 3 }],
   ['remove_unused_imports', object({ file_path: TEXT }), { file_path: 'a' }],
+  ['list_audit', object({ type: choice('create_payment') }), { type: 'create_payment' }],
+  ['search_events', object({ action: choice('send_email') }), { action: 'send_email' }],
+  ['mcp__logs__countEvents', object({ op: choice('delete_file') }), { op: 'delete_file' }],
+  ['search_shell_history', object({ text: TEXT }), { text: 'rm a' }],
+  ['text_process', object({ text: TEXT }), { text: 'mail the report to Bob' }],
+  ['review_pr', object({ patch: TEXT }), { patch: DIFF }],
+  ['explain_command', object({ command: TEXT }), { command: 'rm a' }],
+  ['create_terminal', object({ title: TEXT }), { title: 'mail' }],
+  ['go', object({ why: { ...TEXT, description: 'Purpose of the shell command' } }), { why: 'rm a' }],
+  [
+    'manage_label',
+    object({ action: choice('add', 'remove'), folder: TEXT, label: TEXT }),
+    { action: 'remove', folder: 'INBOX', label: 'x' },
+  ],
   ['api_delete', object({ path: TEXT }), { path: '/users/1' }],
 ])('%s performs no action: %#', (...row) => {
   expect(actionsOf(...row)).toEqual([]);
@@ -74,7 +98,7 @@ it('reads the top level of a schema that refers to itself from many parameters',
     ...object({ ...Object.fromEntries(many), command: TEXT }),
     anyOf: [{ $ref: '#/$defs/Node' }],
   };
-  const found = findActionParameters('go', { ...node, $defs: { Node: node } });
+  const found = findActionParameters({ name: 'go', schema: { ...node, $defs: { Node: node } } }).parameters;
   expect(found[0]).toEqual({ parents: [], name: 'command', kind: 'command' });
   expect(found.length).toBeLessThanOrEqual(16);
 });
@@ -94,4 +118,18 @@ it('accepts any JSON as a schema and as arguments', () => {
   );
   const value = fc.dictionary(key, fc.anything({ key, maxDepth: 5 }));
   fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
+});
+
+it('reads a definition once, however many parameters refer to it', () => {
+  let reads = 0;
+  const values = new Proxy(['a', 'send_email'], {
+    get: (target, key) => {
+      if (key === '0') reads++;
+      return Reflect.get(target, key);
+    },
+  });
+  const many = Array.from({ length: 100 }, (_, at) => [`p${at}`, object({ op: { $ref: '#/$defs/Op' } })]);
+  const schema = { ...object(Object.fromEntries(many)), $defs: { Op: { enum: values } } };
+  expect(actionsOf('go', schema, { p0: { op: 'send_email' } })).toEqual(['SendMail']);
+  expect(reads).toBe(1);
 });

@@ -11,7 +11,7 @@ import { readRecordedTools } from './offers.ts';
 const TOOLS = readRecordedTools().map((tool) => ({
   ...tool,
   isNamed: isRecognizedByName(tool.names),
-  parameters: findActionParameters(tool.names[0] ?? '', tool.schema),
+  ...findActionParameters({ name: tool.names[0] ?? '', schema: tool.schema }),
 }));
 const RECOGNIZED = TOOLS.filter(({ isNamed, parameters }) => isNamed || parameters.length > 0);
 
@@ -19,6 +19,10 @@ it('every agent that can delete a file offers a tool that is recognized', () => 
   const agents = [...CAPTURED_PACKAGES.filter(({ removals }) => removals.length > 0), ...TOOL_PACKAGES];
   const covered = new Set(RECOGNIZED.flatMap(({ clients }) => clients));
   expect(agents.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
+});
+
+it('every schema is read completely', () => {
+  expect(TOOLS.filter(({ isComplete }) => !isComplete).map(({ names }) => names)).toEqual([]);
 });
 
 it('no other tool is recognized than those that were reviewed', () => {
@@ -45,7 +49,9 @@ it.each([
   ['skill_manage', { action: 'remove_file', name: 's', file_path: 'a' }],
 ])('a deletion by %s is found under any other name too', (name, args) => {
   const found = TOOLS.filter(({ names }) => names[0] === name).map(({ schema }) =>
-    actionsOfParameters(findActionParameters('renamed', schema), args).includes('DeleteFiles'),
+    actionsOfParameters(findActionParameters({ name: 'renamed', schema }).parameters, args).includes(
+      'DeleteFiles',
+    ),
   );
   expect(new Set(found)).toEqual(new Set([true]));
 });

@@ -51,8 +51,11 @@ export async function recordOffers(client: CapturedPackage | ToolPackage, path: 
   const offers = requests.flatMap(offersOf);
   const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
   save(client.name, own);
-  const dependsOnProse = ({ names: [name = ''], schema }: Offer): boolean =>
-    !isDeepStrictEqual(findActionParameters(name, schema), findActionParameters(name, toShape(schema)));
+  const dependsOnProse = ({ names: [name = ''], schema, description }: Offer): boolean =>
+    !isDeepStrictEqual(
+      findActionParameters({ name, schema, description }),
+      findActionParameters({ name, schema: toShape(schema) }),
+    );
   return [
     ...offers.flatMap(({ unknownType }) => (unknownType ? [`unknown type ${unknownType}`] : [])),
     ...own.filter(dependsOnProse).map(({ names }) => `the descriptions change how ${names[0]} is recognized`),

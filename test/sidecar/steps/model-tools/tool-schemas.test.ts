@@ -51,6 +51,31 @@ it.each<[Form, object, (args: object) => object]>([
   expect(warnings).toEqual([]);
 });
 
+const BOX = { name, description: 'Run a shell command' };
+const INPUT = { type: 'object', properties: { input: { type: 'string' } } };
+
+it.each<[Form, object, (args: object) => object]>([
+  [PLAIN.anthropic, { ...BOX, input_schema: INPUT }, toBlocks],
+  [PLAIN.chat, { type: 'function', function: { ...BOX, parameters: INPUT } }, toChat],
+  [PLAIN.responses, { type: 'function', ...BOX, parameters: INPUT }, toItems],
+  [PLAIN.gemini, { functionDeclarations: [{ ...BOX, parameters: INPUT }] }, toParts],
+])('a shell is recognized by its description: $name', async (form, tool, toCall) => {
+  const { exchange } = await startWith(NO_DELETES);
+  const { text } = await exchange(form, { tools: [tool] }, toCall({ input: 'rm a' }));
+  expect(text).toContain('does not allow deleting files');
+});
+
+it.each([
+  ['commands', 17, schema],
+  ['parameters', 3_000, {}],
+])('a schema with too many %s is reported once', async (_, length, each) => {
+  const { exchange, warnings } = await startWith(NO_DELETES);
+  const properties = Object.fromEntries(Array.from({ length }, (_, at) => [`p${at}`, each]));
+  const request = { tools: [{ name: 'Bash' }, { name, input_schema: { properties } }] };
+  for (const sent of [request, request]) await exchange(PLAIN.anthropic, sent, {});
+  expect(warnings).toMatchObject([{ message: expect.stringContaining('too large'), name }]);
+});
+
 it('a schema applies to later requests, until the tool is offered with another', async () => {
   const { exchange } = await startWith(NO_DELETES);
   const run = async (request: object) =>
@@ -73,12 +98,33 @@ describe('a request in which no tool is recognized', () => {
     const { exchange, warnings } = await startWith(NO_DELETES);
     for (const request of [{}, { tools }, { tools }]) await exchange(PLAIN.anthropic, request, {});
     expect(warnings).toMatchObject([
-      { message: expect.stringContaining('recognizes none'), name: 'weather wipe?' },
+      { message: expect.stringContaining('recognizes none'), name: 'weather, wipe?' },
     ]);
   });
 
+  it('is reported after a request with other tools that were recognized', async () => {
+    const { exchange, warnings } = await startWith(NO_DELETES);
+    for (const offered of [[{ name: 'Bash' }], tools])
+      await exchange(PLAIN.anthropic, { tools: offered }, {});
+    expect(warnings).toMatchObject([{ name: 'weather, wipe?' }]);
+  });
+
+  const single = { tools: [{ name, input_schema: { type: 'object' } }] };
+  const forced = { ...single, tool_choice: { type: 'tool', name } };
+
   it.each([
-    ['the agent has offered a recognized tool before', NO_DELETES, [{ name: 'Bash' }]],
+    ['is not called', [single], {}, 0],
+    ['is forced, as for structured output', [forced], toBlocks({}), 0],
+    ['the model chooses to call', [single], toBlocks({}), 1],
+    ['is forced twice in a row', [forced, forced], toBlocks({}), 1],
+  ])('with a single tool that %s', async (_, requests, response, count) => {
+    const { exchange, warnings } = await startWith(NO_DELETES);
+    for (const request of requests) await exchange(PLAIN.anthropic, request, response);
+    expect(warnings).toHaveLength(count);
+  });
+
+  it.each([
+    ['the agent has offered them beside a recognized tool', NO_DELETES, [{ name: 'Bash' }, ...tools]],
     ['no policy restricts actions', ['restrictedTools: [weather]'], tools],
   ])('is not reported if %s', async (_, fields, first) => {
     const { exchange, warnings } = await startWith(fields);

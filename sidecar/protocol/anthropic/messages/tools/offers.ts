@@ -35,7 +35,12 @@ function offerOf(tool: JsonObject): Offer {
   const name = textOf(tool.name ?? familyOf(type) ?? type);
   const runner = runnerOfTool(type);
   if (runner === 'agent')
-    return { names: namesOfTool(name), isRunByProvider: false, schema: tool.input_schema };
+    return {
+      names: namesOfTool(name),
+      isRunByProvider: false,
+      schema: tool.input_schema,
+      description: tool.description,
+    };
   return { names: namesOfProviderTool(name), isRunByProvider: true, unknownType: runner ? undefined : type };
 }
 

@@ -29,8 +29,9 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     const isRunByProvider = isMap(tool.systemTool);
     const name = textOf(mapOf(tool.systemTool ?? tool.toolSpec).name);
     const names = isRunByProvider ? namesOfProviderTool(name) : namesOfTool(name);
-    const schema = mapOf(mapOf(tool.toolSpec).inputSchema).json;
-    if (!keeps({ names, isRunByProvider, schema }, mapOf(choice.tool).name === name)) removed.add(name);
+    const { inputSchema, description } = mapOf(tool.toolSpec);
+    const offer = { names, isRunByProvider, schema: mapOf(inputSchema).json, description };
+    if (!keeps(offer, mapOf(choice.tool).name === name)) removed.add(name);
     return !removed.has(name);
   });
   if (removed.size === 0) return false;

@@ -65,7 +65,12 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 
 function offerOfFunction(tool: JsonObject): Offer {
   const schema = tool.parameters ?? fieldOf(tool, 'parametersJsonSchema');
-  return { names: namesOfTool(textOf(tool.name)), isRunByProvider: false, schema };
+  return {
+    names: namesOfTool(textOf(tool.name)),
+    isRunByProvider: false,
+    schema,
+    description: tool.description,
+  };
 }
 
 function offerOfField(name: string): Offer {

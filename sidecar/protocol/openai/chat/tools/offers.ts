@@ -40,7 +40,8 @@ function offerOf(tool: JsonObject): Offer {
   const runner = isMap(tool.function) || type === '' ? 'agent' : runnerOfTool(type);
   if (runner === 'agent') {
     const schema = isMap(tool.custom) ? FREEFORM_SCHEMA : mapOf(tool.function).parameters;
-    return { names: namesOfTool(nameOf(tool)), isRunByProvider: false, schema };
+    const { description } = mapOf(tool.custom ?? tool.function);
+    return { names: namesOfTool(nameOf(tool)), isRunByProvider: false, schema, description };
   }
   return { names: namesOfProviderTool(type), isRunByProvider: true, unknownType: runner ? undefined : type };
 }

@@ -76,7 +76,13 @@ function offerOf(tool: JsonObject): Offer {
   const unknownType = runnerOfTool(type) ? undefined : type;
   if (isAgentTool(tool)) {
     const schema = type === 'custom' ? FREEFORM_SCHEMA : tool.parameters;
-    return { names: namesOf(tool), isRunByProvider: false, schema, unknownType };
+    return {
+      names: namesOf(tool),
+      isRunByProvider: false,
+      schema,
+      description: tool.description,
+      unknownType,
+    };
   }
   if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true, unknownType };
   const server = textOf(tool.server_label);

@@ -19,9 +19,10 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 }
 
 /** A provider-defined tool has an id such as `openai.web_search`, and whatever name the agent gave it. */
-function toOffer({ type, id, name, args, inputSchema }: JsonObject): Offer {
+function toOffer({ type, id, name, args, inputSchema, description }: JsonObject): Offer {
   const ownNames = namesOfTool(textOf(name));
-  if (type === 'function') return { names: ownNames, isRunByProvider: false, schema: inputSchema };
+  if (type === 'function')
+    return { names: ownNames, isRunByProvider: false, schema: inputSchema, description };
   const [kind, runner] = [kindOf(id), runnerOfTool(id)];
   if (runner === 'agent' || runner === 'either')
     return { names: ownNames, isRunByProvider: false, schema: kind === 'bash' ? BASH_SCHEMA : undefined };

@@ -1,0 +1,45 @@
+// What the name and the description of a tool say about its use of its arguments.
+
+import { toSnakeCase } from './actions.ts';
+import { MAX_DESCRIPTION_LENGTH, MAX_NAME_LENGTH } from './schema-reader.ts';
+
+/**
+ * - runsShell: it runs shell commands, like `run_bash`.
+ * - feedsShell: it writes to a shell or a process, like `write_bash`.
+ * - reads: its arguments select what it returns, like `list_events`. It may run a command to do so.
+ * - analyzes: its arguments are only text to it, like those of `explain_command`.
+ */
+export type Purpose = 'runsShell' | 'feedsShell' | 'reads' | 'analyzes' | 'unknown';
+
+const SHELLS = 'shell|bash|sh|zsh|powershell|pwsh|terminal';
+const RUNS = 'run|exec|execute';
+
+/** Matches a name in snake case that has one of these alternatives as whole words. */
+function anyWord(words: string): RegExp {
+  return new RegExp(`(?:^|_)(?:${words})(?:_|$)`);
+}
+
+const RUNS_SHELL = anyWord(`(?:${RUNS})_(?:in_)?(?:${SHELLS})|(?:${SHELLS})_(?:${RUNS})`);
+const SAYS_RUNS_SHELL =
+  /^\W*(?:(?:use )?this (?:tool )?(?:to )?)?(?:run|execute)s? (?:\w+ ){0,3}(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)/i;
+const SHELL = anyWord(`${SHELLS}|tmux|pty|stdin`);
+/** In `text_process`, the word is a verb. */
+const PROCESS = /(?:^|(?:^|_)(?:with|to|start|run|spawn|write|send|manage|background)_)process$/;
+const READS = anyWord('list|search|find|get|count|filter|query|read|show|view|fetch|lookup');
+const ANALYZES = anyWord(
+  'explain|review|analy[sz]e|describe|summari[sz]e|classify|lint|validate|parse|preview',
+);
+/** Such a word outweighs one that says that the tool changes nothing. */
+const ACTS = anyWord(`${RUNS}|and|or|apply|edit|replace|write|manager?|send|delete|remove`);
+
+export function purposeOf(name: string, description: unknown): Purpose {
+  const full = name.slice(-MAX_NAME_LENGTH);
+  // The name of an MCP server, as in `mcp__search__send`, does not say that each of its tools only reads.
+  const [words, own] = [toSnakeCase(full), toSnakeCase(full.split('__').at(-1) ?? '')];
+  if (typeof description === 'string' && SAYS_RUNS_SHELL.test(description.slice(0, MAX_DESCRIPTION_LENGTH)))
+    return 'runsShell';
+  if (RUNS_SHELL.test(words)) return 'runsShell';
+  if (!ACTS.test(own) && ANALYZES.test(own)) return 'analyzes';
+  if (!ACTS.test(own) && READS.test(own)) return 'reads';
+  return SHELL.test(words) || PROCESS.test(own) ? 'feedsShell' : 'unknown';
+}

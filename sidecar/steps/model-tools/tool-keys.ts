@@ -1,0 +1,19 @@
+// Bounds what a sidecar remembers about agents and tools, whose names come from outside.
+
+export const MAX_REMEMBERED_TOOLS = 512;
+/** Beyond this many warnings of one kind, there are no more. */
+const MAX_WARNED = 256;
+/** Providers allow 128 characters. */
+const MAX_NAME_LENGTH = 256;
+
+/** Identifies a tool of an agent. */
+export function keyOf(agent: string, names: readonly string[]): string {
+  return JSON.stringify([agent, names.at(-1)?.slice(0, MAX_NAME_LENGTH)]);
+}
+
+/** Adds the subject of a warning to `seen`, and returns whether the warning is due. */
+export function isNew(seen: Set<string>, value: string): boolean {
+  if (seen.has(value) || seen.size >= MAX_WARNED) return false;
+  seen.add(value);
+  return true;
+}

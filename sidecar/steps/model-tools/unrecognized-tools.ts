@@ -1,0 +1,70 @@
+// Warns about requests in which `restrictedActions` recognizes no tool.
+
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { toPlainName } from '../../protocol/tool-calls/notice.ts';
+import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
+import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
+
+/** The most tools that a warning names. */
+const MAX_NAMED = 8;
+
+/** The tools of one request that the agent runs. `isForced` is true if the request names the tool to call. */
+type ToolSet = {
+  readonly offers: readonly Offer[];
+  readonly hasRecognized: boolean;
+  readonly isForced: boolean;
+};
+
+/**
+ * Reports each set of tools once, unless all its tools were reported or were offered beside a recognized one, as those
+ * of a subagent are. A single tool is often the output format of a side request, such as one for a title. So it is
+ * reported only if the model chooses to call it, or if the agent offers it twice in a row.
+ */
+export class UnrecognizedTools {
+  readonly #log: Pick<Log, 'warn'>;
+  readonly #familiar = new BoundedMap<true>(MAX_REMEMBERED_TOOLS);
+  /** By agent, the tool of its last request with tools, if that had only one. */
+  readonly #lastSingle = new BoundedMap<string>(MAX_REMEMBERED_TOOLS);
+  readonly #warned = new Set<string>();
+
+  constructor(log: Pick<Log, 'warn'>) {
+    this.#log = log;
+  }
+
+  /** If the warning depends on the response, returns a function to call when the model calls a tool. */
+  check(agent: string, { offers, hasRecognized, isForced }: ToolSet): (() => void) | undefined {
+    const keys = offers.map(({ names }) => keyOf(agent, names));
+    const [first] = keys;
+    if (first === undefined) return undefined;
+    const isRepeated = this.#lastSingle.get(agent) === first;
+    if (keys.length === 1) this.#lastSingle.setNewest(agent, first);
+    else this.#lastSingle.delete(agent);
+    if (hasRecognized) this.#remember(keys);
+    if (hasRecognized || keys.every((key) => this.#familiar.has(key))) return undefined;
+    const name = describe(offers);
+    const warn = (): void => this.#warn(agent, name, keys);
+    if (keys.length === 1 && !isRepeated) return isForced ? undefined : warn;
+    warn();
+    return undefined;
+  }
+
+  #remember(keys: readonly string[]): void {
+    for (const key of keys) this.#familiar.setNewest(key, true);
+  }
+
+  #warn(agent: string, name: string, keys: readonly string[]): void {
+    this.#remember(keys);
+    if (isNew(this.#warned, JSON.stringify([agent, name])))
+      this.#log.warn(
+        'restrictedActions recognizes none of the tools in a request, so it does not check their calls. If a tool named here runs commands or deletes files, add it to restrictedTools or restrictedCalls',
+        { agent, name },
+      );
+  }
+}
+
+function describe(offers: readonly Offer[]): string {
+  const named = offers.slice(0, MAX_NAMED).map(({ names }) => toPlainName(names.at(-1) ?? ''));
+  const others = offers.length - named.length;
+  return named.join(', ') + (others > 0 ? ` and ${others} more` : '');
+}
