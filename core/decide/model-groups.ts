@@ -7,7 +7,7 @@
 import { UNREADABLE_MODEL } from '../call/call.ts';
 import { KNOWN_LEARNED, type OutputCap } from '../call/cost.ts';
 import type { ModelRole, ModelUsage } from '../call/other-models.ts';
-import type { CostVector } from '../call/unit.ts';
+import { type CostVector, UNIT_INDEX } from '../call/unit.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -120,7 +120,8 @@ export function hasRequestedModel({ models }: ModelGroup): boolean {
 
 /**
  * What a group is charged for a call that used `whole`. Without `parts` it is not known which models ran, so every
- * group is charged everything. The requested model counts the request even if a fallback served it.
+ * group is charged everything. The requested model counts the request even if a fallback served it. Responses do
+ * not report time by model, so each group that is charged at all is charged the time of the whole call.
  */
 export function actualOfGroup(
   group: ModelGroup,
@@ -129,9 +130,9 @@ export function actualOfGroup(
 ): CostVector | undefined {
   const own = parts?.filter((part) => counts(group, part));
   if (own === undefined || own.length === parts?.length) return whole;
-  if (own.length === 0) return hasRequestedModel(group) ? actualOf({ kind: 'failed' }) : UNSENT;
+  if (own.length === 0 && !hasRequestedModel(group)) return UNSENT;
   const sum = (of: (part: ModelUsage) => number): number => own.reduce((total, part) => total + of(part), 0);
-  return actualOf({
+  const actual = actualOf({
     kind: 'used',
     tokens: {
       input: sum(({ tokens }) => tokens.input),
@@ -140,6 +141,8 @@ export function actualOfGroup(
     },
     spendMicros: sum(({ spendMicros = 0 }) => spendMicros),
   });
+  actual[UNIT_INDEX.ComputeSeconds] = whole?.[UNIT_INDEX.ComputeSeconds] ?? Number.NaN;
+  return actual;
 }
 
 /** Usage under a name that the request does not have, such as the target of an alias, counts wherever it may belong. */
