@@ -43,7 +43,7 @@ const MEASURES: readonly Measure[] = [
 ];
 
 /** The deployments that serve the calls of one `match`. */
-export type ModelGroup = {
+export type DeploymentGroup = {
   readonly name: string;
   /** The names as calls have them, or one with a wildcard. */
   readonly models: readonly string[];
@@ -88,7 +88,7 @@ function limitOf(deployment: SourceValue, key: string, atOnce: SourceValue): Sou
 }
 
 /** A call may name LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
-export function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
+export function groupModels(deployments: readonly SourceValue[]): DeploymentGroup[] {
   const byAlias = Map.groupBy(deployments, (deployment) => toName(deployment.field('model_name').text));
   const byModel = Map.groupBy(deployments, (deployment) => modelOf(deployment).model);
   const all = [...byAlias, ...[...byModel].filter(([name]) => name !== '*' && !byAlias.has(name))];
@@ -124,7 +124,7 @@ export function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
 }
 
 /** LiteLLM prefers an exact name to a wildcard. */
-function wildcardMatch(glob: string, exactNames: readonly string[]): ModelGroup['match'] {
+function wildcardMatch(glob: string, exactNames: readonly string[]): DeploymentGroup['match'] {
   const others = exactNames.filter((name) => matchesGlob(glob, name));
   return {
     models: [toGlob(glob)],
@@ -144,7 +144,7 @@ function toName(name = ''): string {
 }
 
 function addMeasure(
-  { name, match }: ModelGroup,
+  { name, match }: DeploymentGroup,
   { key, limit, bound }: Measure,
   values: readonly SourceValue[],
   translation: Translation,
@@ -177,7 +177,7 @@ function sumOf(
   return undefined;
 }
 
-function addModelBudget({ name, match, deployments }: ModelGroup, translation: Translation): void {
+function addModelBudget({ name, match, deployments }: DeploymentGroup, translation: Translation): void {
   const params = deployments.map((deployment) => deployment.field('litellm_params'));
   const amounts = params.map((each) => each.field('max_budget'));
   const durations = params.map((each) => each.field('budget_duration'));

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { parsePrices } from '../../sidecar/protocol/meter/price-file.ts';
-import { groupModels, type ModelGroup, settingOf } from './litellm-models.ts';
+import { type DeploymentGroup, groupModels, settingOf } from './litellm-models.ts';
 import type { SourceValue } from './source-value.ts';
 import { type DraftPrice, type Translation, toWritten } from './translation.ts';
 
@@ -72,7 +72,7 @@ function isEmbedding(deployment: SourceValue): boolean {
 }
 
 function addPrice(
-  { models, match }: ModelGroup,
+  { models, match }: DeploymentGroup,
   { price, from }: OwnPrice & { readonly price: DraftPrice },
   translation: Translation,
 ): void {
