@@ -174,7 +174,7 @@ function toParts(
     stopFolder,
     recordFolder: savesRecords(standalone) ? stopFolder : undefined,
     onEvent,
-    onDecided: matches && ((call) => matches.decided(call)),
+    onDecided: matches && ((result) => matches.decided(result)),
     budgets,
     team,
     capture,

@@ -4,15 +4,17 @@ import type { Call } from '../../core/call/call.ts';
 import { matches } from '../../core/chain/chain-cache.ts';
 import { isTool } from '../../core/chain/chain-tree.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
-import { planPolicySet, type Reach, type Selectable, selects } from '../../core/policy/plan.ts';
+import { planPolicySet, policyOf, type Reach, type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { compileWhen } from '../../core/policy/when/when.ts';
+import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
 
 type Matcher = (call: Call) => boolean;
 
 /**
- * A call matches a policy that selects its agent if one of the policy's limits applies to it, or if it is a tool call
- * and the policy has tool rules. A policy with bounds on sessions, or without limits and tool rules, matches every call.
+ * A call matches a policy that selects its agent if one of the policy's limits applies to it or to another model that
+ * it can run, or if it is a tool call and the policy has tool rules. A policy with bounds on sessions, or without limits
+ * and tool rules, matches every call.
  */
 export class PolicyMatches {
   readonly #matched = new Set<string>();
@@ -36,10 +38,12 @@ export class PolicyMatches {
     );
   }
 
-  /** Call it for every decision, whether the call was allowed or denied. */
-  decided(call: Call): void {
+  /** Call it for every decision, whether the call was allowed, denied or abandoned. */
+  decided(result: ConcludedCall): void {
+    if (this.#unmatched.size === 0) return;
+    const involved = involvedPolicies(result);
     for (const [label, isMatch] of this.#unmatched) {
-      if (!isMatch(call)) continue;
+      if (!involved.includes(label) && !isMatch(result.call)) continue;
       this.#unmatched.delete(label);
       this.#matched.add(label);
     }
@@ -49,6 +53,13 @@ export class PolicyMatches {
   unmatched(): readonly string[] {
     return [...this.#unmatched.keys()];
   }
+}
+
+/** The labels of the policies that charged, held or denied a call. They may have matched only its fallback or helper. */
+function involvedPolicies({ charged, denial, shadow, waited }: ConcludedCall): string[] {
+  const rules = [...((charged?.chain.whole ?? charged?.chain)?.rules ?? []), waited.heldBy ?? []].flat();
+  const violations = [denial, shadow].flatMap((each) => each?.violations ?? []);
+  return [...rules.map(policyOf), ...violations.map(({ policy }) => policy)].map(policyLabel);
 }
 
 function toMatcher(policy: Policy, agent: Selectable, reach: Reach): Matcher {

@@ -33,6 +33,9 @@ export type DecidedCall = {
 /** A call that was neither allowed nor denied: its caller left while it was held. Reported instead of a decision. */
 export type AbandonedCall = Pick<DecidedCall, 'id' | 'call' | 'revision' | 'waited'>;
 
+/** A decided call, or an abandoned one, which lacks the fields of a decision. */
+export type ConcludedCall = AbandonedCall & Partial<DecidedCall>;
+
 /** How an allowed call ended. */
 export type CallOutcome =
   | 'complete'

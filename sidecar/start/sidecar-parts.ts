@@ -1,7 +1,7 @@
 // What a sidecar is started with.
 
-import type { Call } from '../../core/call/call.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
+import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
 import type { CaptureWish } from '../front-ends/capture/captured.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
@@ -29,8 +29,8 @@ export type SidecarParts = HostProgram & {
   readonly capture?: CaptureWish | undefined;
   /** The API keys that replace the agent's placeholders. A pod has the setting `providerKeys` instead. */
   readonly heldKeys?: readonly HeldKey[] | undefined;
-  /** Called for each allowed or denied call, off the request path. Must not throw. */
-  readonly onDecided?: ((call: Call) => void) | undefined;
+  /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
+  readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
   /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */
   readonly team?:
     | {

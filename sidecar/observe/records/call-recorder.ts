@@ -19,6 +19,7 @@ import {
   type AbandonedCall,
   type CallObserver,
   type CallOutcome,
+  type ConcludedCall,
   type DecidedCall,
   guessedMicrosOf,
   type SettledCall,
@@ -46,8 +47,8 @@ export type RecorderContext = {
   warned(warning: Warning): void;
   /** Called for each limited call. Must not throw. */
   limited(call: LimitedCall): void;
-  /** Called for each allowed or denied call. Must not throw. */
-  decided?: ((call: Call) => void) | undefined;
+  /** Called for each allowed, denied or abandoned call. Must not throw. */
+  decided?: ((result: ConcludedCall) => void) | undefined;
   /** Called for each allowed call. Must not throw. */
   allowed?: ((call: Call) => void) | undefined;
   /** The priorities of this process's agents. */
@@ -141,7 +142,7 @@ function recordDecision(
   countDecision(records.metrics, decided, { denial, outcome, binding });
   records.totals.decided(call, decided.denial?.class, waited.heldMs);
   records.history.decided(decided, wallMs, binding);
-  records.decided?.(call);
+  records.decided?.(decided);
   if (decided.denial === undefined) records.allowed?.(call);
   if (denial !== undefined) {
     const { id, shadow } = decided;
@@ -181,6 +182,7 @@ function recordDecision(
 function recordAbandoned(records: RecorderContext, abandoned: AbandonedCall, wallMs: number): void {
   const { metrics, decisionLogger } = records;
   const { id, call, revision, waited } = abandoned;
+  records.decided?.(abandoned);
   metrics.decisions.at({ policy: 'none', limit: 'none', outcome: 'aborted', class: 'none' }).add(1);
   metrics.holdTime.at({ outcome: 'aborted' }).record(waited.heldMs / 1_000);
   decisionLogger.decide({
