@@ -7,13 +7,13 @@ import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../..
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { type UnpricedModels, versionsFor } from '../../sidecar/protocol/meter/prices.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { readPriceBook } from './price-book.ts';
+import { explainMissingPrice, sellerIn } from './sellers.ts';
 
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
@@ -96,9 +96,7 @@ function printModel(model: string, book: PriceBook, { settings, terminal, wallMs
   const dated = findModel(model, book, settings.unpricedModels, wallMs);
   const price = dated?.at(wallMs);
   if (dated === undefined || price === undefined) {
-    terminal.err(
-      `flyball prices: no price is known for ${JSON.stringify(model)}, and limits in dollars deny it: run flyball prices update, or add it with --prices (docs/reference/files.md#price-table)\n`,
-    );
+    terminal.err(`flyball prices: ${explainMissingPrice(model, book, settings.unpricedModels, wallMs)}\n`);
     return EXIT.problems;
   }
   const nextMs = dated.nextChangeMs(wallMs);
@@ -130,9 +128,7 @@ function findModel(
   unpriced: UnpricedModels,
   wallMs: number,
 ): DatedPrice | undefined {
-  const seller = PROVIDERS.find(
-    ({ name, sellerAt }) => sellerAt !== undefined && word.startsWith(`${name}/`),
-  )?.name;
+  const seller = sellerIn(word)?.name;
   const model = seller === undefined ? word : word.slice(seller.length + 1);
   return (
     book.find(model, seller) ??

@@ -8,6 +8,7 @@ import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import { type Denial, policyLabel, type Reason, type Violation, type WaitCauses } from '../denial/denial.ts';
+import { MAX_DETAIL_LENGTH } from '../denial/fit-denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
 import { waitCausesOf } from '../denial/violation.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
@@ -113,9 +114,15 @@ export function denyUnmetered(
         'MODEL_WITHOUT_PRICE',
         violations,
         ownServerFlag === undefined
-          ? `The limit counts USD, and no price is known for the model ${quoteModel(call.model)}: add it to the price table (--prices).`
+          ? describeMissingPrice(call.model)
           : `In USD, no price is known for the model ${quoteModel(call.model)}. If it is local, use ${ownServerFlag}; else --prices.`,
       );
+}
+
+function describeMissingPrice(model: string): string {
+  const detail = `The limit counts USD, and no price is known for the model ${quoteModel(model)}: add it to the price table (--prices).`;
+  const withLink = `${detail} See docs/reference/files.md#price-table.`;
+  return withLink.length <= MAX_DETAIL_LENGTH ? withLink : detail;
 }
 
 /** Denies a call that costs dollars but no tokens, if only limits on tokens would stand for its cost. */

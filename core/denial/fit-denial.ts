@@ -9,7 +9,8 @@ type DenialShape = { readonly violations: number; readonly nameLength: number };
 /** Most violations that any signal lists. */
 export const MAX_VIOLATIONS = 8;
 
-const MAX_DETAIL_LENGTH = 200;
+/** A longer detail is truncated. */
+export const MAX_DETAIL_LENGTH = 200;
 
 /** From the most to the least: fewer violations first, then shorter names. */
 const SHAPES: readonly [DenialShape, ...DenialShape[]] = [

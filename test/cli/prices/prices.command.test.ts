@@ -74,6 +74,15 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^a file search +0\.0025$/m);
   });
 
+  it.each([
+    [['glm-4.6'], /depends on its provider.*PROVIDER\/MODEL.*zai/],
+    [['vercel/acme/foo'], /vercel reports the cost of each call/],
+    [['vercel/acme/foo', '--unpriced-models', 'deny'], /limits in dollars deny it/],
+  ])('explains why %j has no price', async (words, cause) => {
+    const { code, err } = await flyball(['prices', ...words]);
+    expect([code, err]).toEqual([1, expect.stringMatching(cause)]);
+  });
+
   it('ends with 1 for a model without a price, and for a file that is no table, with what is wrong', async () => {
     const unknown = await flyball(['prices', 'gpt-99-sol', '--unpriced-models', 'deny']);
     expect([unknown.code, unknown.err]).toEqual([1, expect.stringContaining('add it with --prices')]);

@@ -123,7 +123,7 @@ it('forwards $FLYBALL_URL/NAME to the host of that provider, and says how to pri
     });
   expect((await ask('qwen-plus')).status).toBe(200);
   expect(internet.seen).toContain('POST dashscope.aliyuncs.com/compatible-mode/v1/chat/completions');
-  expect(await (await ask('no-such-model')).text()).toMatch(
-    /MODEL_WITHOUT_PRICE.*--prices|--prices.*MODEL_WITHOUT_PRICE/,
-  );
+  const denied = await ask('no-such-model');
+  expect(denied.headers.get('flyball-reason')).toBe('MODEL_WITHOUT_PRICE');
+  expect(await denied.text()).toContain('(--prices). See docs/reference/files.md#price-table.');
 });
