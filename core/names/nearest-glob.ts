@@ -5,6 +5,8 @@ import { matchesGlob } from '../policy/value/glob.ts';
 
 /** Names of one family differ in few characters, so a more distant one is probably not what was meant. */
 const MAX_EDITS = 2;
+/** Two edits turn a shorter word into an unrelated one, such as `stream` into `team`. */
+const MIN_LENGTH_FOR_MAX_EDITS = 7;
 
 /** Each literal part that is tried costs a search of all names. */
 const MAX_PARTS = 3;
@@ -20,7 +22,7 @@ export function nearestGlob(glob: string, names: readonly string[]): string | un
     const [before, after] = [glob.slice(0, index), glob.slice(index + part.length)];
     const fitting = names.filter((name) => matchesGlob(`${before}*${after}`, name));
     const spans = new Set(fitting.flatMap((name) => spansOf(name, before === '', after === '')));
-    const meant = didYouMean(part, [...spans], MAX_EDITS);
+    const meant = didYouMean(part, [...spans], part.length < MIN_LENGTH_FOR_MAX_EDITS ? 1 : MAX_EDITS);
     const corrected = `${before}${meant}${after}`;
     if (meant !== undefined && fitting.some((name) => matchesGlob(corrected, name))) return corrected;
   }

@@ -6,6 +6,7 @@ import type { Policy } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import type { ListedModels } from './listed-models.ts';
 import { nearestGlob } from './nearest-glob.ts';
+import { nearestProvider } from './nearest-provider.ts';
 import { type WrittenName, writtenNames } from './written-names.ts';
 
 /** The names that exist where a policy applies. */
@@ -34,11 +35,22 @@ export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): str
     const key = JSON.stringify({ ...name, path: undefined });
     if (warnings.has(key)) continue;
     known ??= findKnown();
-    const warning = name.kind === 'model' ? warnAboutModel(name, known) : warnAboutAgentOrLabel(name, known);
+    const warning = warnAboutName(name, known);
     if (warning !== undefined) warnings.set(key, warning);
     if (warnings.size === MAX_WARNINGS) break;
   }
   return [...warnings.values()];
+}
+
+function warnAboutName(name: WrittenName, known: KnownNames): string | undefined {
+  if (name.kind === 'upstream') return warnAboutUpstream(name);
+  return name.kind === 'model' ? warnAboutModel(name, known) : warnAboutAgentOrLabel(name, known);
+}
+
+/** Users name their own upstreams freely, so only a name that resembles a provider gets a warning. */
+function warnAboutUpstream({ path, glob }: WrittenName): string | undefined {
+  const meant = nearestProvider(glob);
+  return meant && `${path} has "${glob}", which matches no provider${toHint(meant)}`;
 }
 
 function warnAboutModel(

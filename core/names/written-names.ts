@@ -1,4 +1,4 @@
-// Lists the names of models, agents and labels that a policy relies on, wherever they are written.
+// Lists the names of models, upstreams, agents and labels that a policy relies on, wherever they are written.
 
 import { UNKNOWN } from '../call/call.ts';
 import type { Limit, Policy } from '../policy/policy.ts';
@@ -7,7 +7,7 @@ import { parseKeyGlobs } from '../stops/key-globs.ts';
 
 /** A name or a glob, and the path of the field that has it. */
 export type WrittenName = { readonly path: string; readonly glob: string } & (
-  | { readonly kind: 'model' | 'agent' | 'label' }
+  | { readonly kind: 'model' | 'upstream' | 'agent' | 'label' }
   | { readonly kind: 'label-value'; readonly label: string }
 );
 
@@ -35,9 +35,10 @@ function namesInLimit(
   { match, per, overrides = [], cheaperModels = [] }: Limit,
   path: string,
 ): WrittenName[] {
-  const { models = [], agents = [], keys = {}, when } = match;
+  const { models = [], upstreams = [], agents = [], keys = {}, when } = match;
   return [
     ...models.flatMap((glob) => namesOfPart('model', glob, `${path}.match.models`)),
+    ...upstreams.map((glob) => ({ kind: 'upstream', glob, path: `${path}.match.upstreams` }) as const),
     ...agents.flatMap((glob) => namesOfPart('agent', glob, `${path}.match.agents`)),
     ...Object.entries(keys).flatMap(([part, globs]) =>
       globs.flatMap((glob) => namesOfPart(part, glob, `${path}.match.keys`)),

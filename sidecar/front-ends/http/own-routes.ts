@@ -1,7 +1,13 @@
 // The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
 
 import type { Denial } from '../../../core/denial/denial.ts';
-import { type ProviderAddress, providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import { nearestProvider } from '../../../core/names/nearest-provider.ts';
+import {
+  type ProviderAddress,
+  providerOf,
+  standardProviders,
+  suggestProvider,
+} from '../../../lib/agent-env/base-urls.ts';
 import { identityInvalid } from '../../call/denials.ts';
 import { proveUser, type UserProof } from '../../identity/prove-user.ts';
 import type { UserTokens } from '../../identity/user-tokens.ts';
@@ -57,9 +63,13 @@ export function serveOwnRoute(
 }
 
 function describeUnknown(path: string, providers: readonly ProviderAddress[]): string {
-  const name = providerOf(PROVIDERS, path.split('/')[1] ?? '')?.name;
+  const [, first = ''] = path.split('/');
+  const name = providerOf(PROVIDERS, first)?.name;
   if (name !== undefined && providerOf(providers, name) === undefined)
     return `The upstream ${name} is a tool server, at /upstream/${name}/: for a model server, write --upstream ${name}=${name}+URL.`;
+  const meant = nearestProvider(first);
+  if (meant !== undefined && PROVIDERS.some((provider) => provider.name === meant))
+    return `Unknown provider: ${suggestProvider(first, [meant])}.`;
   // All providers would not fit into a denial.
   return `Known paths: ${standardProviders(providers).map(toPath).join('')}/PROVIDER/..., ${OWN_PATHS}`;
 }

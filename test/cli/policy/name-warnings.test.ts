@@ -14,8 +14,9 @@ it('flyball check warns about misspelled names and expired overrides, and accept
   const folder = createFolder({
     'typos.yaml': policyOf([
       `{name: a, match: {models: ["gtp-4o*", my-deployment, "accounts/fireworks/*"], agents: [boat, elsewhere]}, ${DAY}}`,
-      `{name: b, per: ["label:taem", "label:squad"], ${DAY}}`,
+      `{name: b, per: ["label:taem", "label:squad", "label:stream"], ${DAY}}`,
       `{name: c, per: ["label:team"], overrides: [{key: {"label:team": a}, limit: "9.00", until: "2020-01-01T00:00:00Z"}], ${DAY}}`,
+      `{name: d, match: {upstreams: [deepsek, opnai, openai, openai2, "bedrock*", github, search, db]}, ${DAY}}`,
     ]),
   });
   onTestFinished(() => folder.remove());
@@ -43,6 +44,8 @@ it('flyball check warns about misspelled names and expired overrides, and accept
     expect.stringMatching(/test: spec\.limits\[0\]\.match\.models has "gtp-4o\*".*did you mean "gpt-4o\*"/),
     expect.stringMatching(/"boat".*did you mean "bot"/),
     expect.stringMatching(/"taem".*did you mean "team"/),
+    expect.stringMatching(/match\.upstreams has "deepsek".*did you mean "deepseek"/),
+    expect.stringMatching(/"opnai".*did you mean "openai"/),
     expect.stringMatching(/overrides\[0\] expired at 2020-01-01T00:00:00Z/),
   ]);
 });

@@ -71,6 +71,18 @@ describe('an upstream with the name of an optional provider', () => {
   });
 });
 
+it.each([
+  ['togther/v1', 'Unknown provider: did you mean \\"together\\"?'],
+  ['v1', 'Known paths'],
+  ['models', 'Known paths'],
+])('a call to /%s is denied with a hint', async (path, hint) => {
+  const world = await startWorld({
+    policies: policyOf(['{name: x, unit: Requests, rates: [{limit: 9, window: 1h}]}']),
+  });
+  const response = await post(`${world.url}/@bot/${path}/chat/completions`, chat('hi'));
+  expect(await response.text()).toContain(hint);
+});
+
 it('the address of OpenAI may speak another API, and is then priced as that', async () => {
   const usd = '{name: usd, per: [], unit: USD, budget: {limit: "1", period: Total}}';
   const world = await startWorld({ policies: policyOf([usd]), named: 'openai=groq+MOCK/groq/openai/v1' });

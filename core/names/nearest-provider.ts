@@ -1,0 +1,24 @@
+// Recognizes a mistyped name of a provider.
+
+import { matchesGlob } from '../policy/value/glob.ts';
+import { PROVIDER_NAMES } from '../providers/names.ts';
+import { nearestGlob } from './nearest-glob.ts';
+
+/** Almost any shorter word resembles one of the many providers. */
+const MIN_LENGTH = 4;
+/** Bounds the search. No provider has a longer name. */
+const MAX_LENGTH = 64;
+/** These usual names of paths and upstreams are one edit away from `modal` and `modelis`. */
+const COMMON_WORDS = ['model', 'models'];
+
+/**
+ * The provider, or glob of providers, that was probably meant. Undefined if `written` matches a provider, or looks like
+ * the name of one of the user's own upstreams, such as `github` or `openai2`.
+ */
+export function nearestProvider(written: string): string | undefined {
+  if (written.length < MIN_LENGTH || written.length > MAX_LENGTH || COMMON_WORDS.includes(written))
+    return undefined;
+  const withoutSuffix = written.replace(/[-._]?\d+$|[-._][a-z]+$/, '');
+  if (PROVIDER_NAMES.some((name) => name === withoutSuffix || matchesGlob(written, name))) return undefined;
+  return nearestGlob(written, PROVIDER_NAMES);
+}
