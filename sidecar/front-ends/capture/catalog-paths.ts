@@ -35,7 +35,12 @@ export function classifyRequest(
   const { kind } = routeOf(service, method, path);
   if (kind === 'free') return opensSocket && !provider.isMixed ? 'unknown' : 'other';
   if (kind !== 'unparsed' || provider.isShared) return 'governed';
+  return classifyByWords(path, isBelow && !provider.isMixed);
+}
+
+/** Classifies a write to an unknown endpoint. `isModelApi` is true below a base URL that serves only models. */
+function classifyByWords(path: string, isModelApi: boolean): RequestKind {
   const suggestsModel = MODEL_WORDS.test(path);
   if (OTHER_SERVICE_PATH.test(path)) return suggestsModel ? 'unknown' : 'other';
-  return suggestsModel || (isBelow && !provider.isMixed) ? 'governed' : 'unknown';
+  return suggestsModel || isModelApi ? 'governed' : 'unknown';
 }
