@@ -182,7 +182,7 @@ httpx.get("https://other.test/v1/chat/completions")`;
   ]);
   expect(python.bypasses.map(({ hint }) => hint.replace(/.*--upstream /, ''))).toEqual([
     'gateway=openai+https://gateway.test/api/v1',
-    'tools=anthropic+https://tools.test',
+    'tools-anthropic=anthropic+https://tools.test',
   ]);
   for (const { otherHosts } of [python, curl]) expect(otherHosts).toMatchObject([{ host: 'other.test' }]);
 });
