@@ -34,7 +34,7 @@ type EndedRun = Pick<Coverage, 'unmatchedPolicies'> & {
   readonly end: ChildEnd;
   readonly heading: string;
   readonly capture: CaptureMode;
-  /** Undefined if the joined sidecar is gone. */
+  /** The usage of the run, or undefined if the joined sidecar is gone. */
   readonly usage: readonly UsageRow[] | undefined;
   readonly hosts: ContactedHosts;
 };

@@ -74,7 +74,7 @@ export function describeUnclearProviders(
   reach: Reach = 'off',
 ): string {
   const unnamed = providersBeside(BUILT_IN_PROVIDERS, named).filter(({ name }) => !named?.has(name));
-  const hasAwsEndpoint = PROVIDERS.some(
+  const hasAwsEndpoint = BUILT_IN_PROVIDERS.some(
     ({ name, keyVariable, baseUrlVariables }) =>
       keyVariable === BEDROCK_KEY && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
   );
@@ -149,7 +149,7 @@ export function findBedrockFix(
   named: NamedUpstreams | undefined,
   isJoined: boolean,
 ): string | undefined {
-  const signed = PROVIDERS.filter(({ keyVariable }) => keyVariable === BEDROCK_KEY);
+  const signed = BUILT_IN_PROVIDERS.filter(({ keyVariable }) => keyVariable === BEDROCK_KEY);
   const [runtime] = signed;
   const isNamed = [...(named ?? [])].some(([name, { api }]) =>
     signed.some((each) => each.name === (api ?? name)),

@@ -1,5 +1,6 @@
 // The models that the built-in price list knows, under the names that requests use for them.
 
+import { BoundedMap } from '../common/bounded-map.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { BUILT_IN, catalogModelNames, PriceList } from '../prices/list/price-list.ts';
 import { bedrockNames, undated } from '../prices/model-names.ts';
@@ -10,18 +11,17 @@ export type ModelLookup =
   | { readonly kind: 'listed' }
   | { readonly kind: 'unlisted'; readonly meant: string | undefined };
 
-/** Policies choose the globs, so the cache is cleared at this size. */
+/** Policies choose the globs, so the cache is bounded. */
 const MAX_REMEMBERED = 4_096;
 
 /** The price list is parsed at the first lookup. */
 export class ListedModels {
-  readonly #lookups = new Map<string, ModelLookup>();
+  readonly #lookups = new BoundedMap<ModelLookup>(MAX_REMEMBERED);
   #names: readonly string[] | undefined;
   #catalogNames: readonly string[] | undefined;
 
   lookUp(glob: string): ModelLookup {
     const lookup = this.#lookups.get(glob) ?? this.#search(glob);
-    if (this.#lookups.size >= MAX_REMEMBERED) this.#lookups.clear();
     this.#lookups.set(glob, lookup);
     return lookup;
   }
@@ -29,8 +29,9 @@ export class ListedModels {
   #search(glob: string): ModelLookup {
     this.#names ??= new PriceList(BUILT_IN).allNames();
     const names = this.#names;
+    const forms = formsOf(glob);
     const isAmong = (known: readonly string[]): boolean =>
-      formsOf(glob).some((form) => known.some((name) => matchesGlob(form, name)));
+      forms.some((form) => known.some((name) => matchesGlob(form, name)));
     if (isAmong(names)) return { kind: 'listed' };
     // These are thousands, so they are not searched for a suggestion.
     this.#catalogNames ??= catalogModelNames();

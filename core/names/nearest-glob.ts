@@ -12,8 +12,8 @@ const MIN_LENGTH_FOR_MAX_EDITS = 7;
 const MAX_PARTS = 3;
 
 /**
- * The glob with one of its literal parts corrected, such as `gpt-4o*` for `gtp-4o*`. Undefined if no small correction
- * makes it match one of `names`.
+ * The glob with one of its literal parts corrected, such as `gpt-4o*` for `gtp-4o*`. Returns undefined if no small
+ * correction makes it match one of `names`.
  */
 export function nearestGlob(glob: string, names: readonly string[]): string | undefined {
   // The separators beside a wildcard stay as they are written.

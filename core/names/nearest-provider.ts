@@ -12,8 +12,8 @@ const MAX_LENGTH = 64;
 const COMMON_WORDS = ['model', 'models'];
 
 /**
- * The provider, or glob of providers, that was probably meant. Undefined if `written` matches a provider, or looks like
- * the name of one of the user's own upstreams, such as `github` or `openai2`.
+ * The provider, or glob of providers, that was probably meant. Returns undefined if `written` matches a provider, or
+ * looks like the name of one of the user's own upstreams, such as `github` or `openai2`.
  */
 export function nearestProvider(written: string): string | undefined {
   if (written.length < MIN_LENGTH || written.length > MAX_LENGTH || COMMON_WORDS.includes(written))

@@ -38,8 +38,7 @@ export class GovernedHosts {
 
   /** What a host in lower case serves, or undefined if it is none of these. */
   find(host: string): ModelHost | undefined {
-    const wildcard = wildcardOf(host);
-    const site = builtInSites().find(({ hosts }) => hosts.includes(host) || hosts.includes(wildcard));
+    const site = builtInSites().find(({ hosts }) => coversHost(hosts, host));
     if (site !== undefined) return { kind: 'built-in', site };
     const apis = this.#catalog.flatMap((provider) =>
       provider.urls
@@ -66,8 +65,12 @@ function expandHost(
   return /^(?:https:\/\/)?((?:[a-z\d-]+\.)+[a-z]+)(?:[/?]|$)/.exec(expanded.trim().toLowerCase())?.[1];
 }
 
-/** The name under which a certificate with a wildcard covers this host. */
-export function wildcardOf(host: string): string {
+/** Whether `names` has the host, or the wildcard that covers it as in a certificate. */
+export function coversHost(names: readonly string[], host: string): boolean {
+  return names.includes(host) || names.includes(wildcardOf(host));
+}
+
+function wildcardOf(host: string): string {
   return host.replace(/^[^.]+/, '*');
 }
 
@@ -113,9 +116,8 @@ export type ProviderAtHost = {
 
 /** The provider at a host in lower case, or undefined if the host is unknown or serves more than models. */
 export function providerAtHost(host: string): ProviderAtHost | undefined {
-  const names = [host, wildcardOf(host)];
   const site = builtInSites().find(
-    ({ hosts, unlistedHosts }) => names.some((name) => hosts.includes(name)) || unlistedHosts?.test(host),
+    ({ hosts, unlistedHosts }) => coversHost(hosts, host) || unlistedHosts?.test(host),
   );
   const [name, path = ''] = site?.apis[0] ?? [];
   if (name !== undefined) return { name, path, isGoverned: true };

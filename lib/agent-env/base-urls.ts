@@ -131,7 +131,6 @@ export function agentUrl(origin: string, agent: string, run?: string): string {
 
 /** Whether these variables show that an agent uses an optional provider. */
 export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: Variables): boolean {
-  if (baseUrlVariables.length === 0 && usedIfSet.length === 0) return false;
   return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
 }
 

@@ -9,7 +9,7 @@ import type { ContactedHost, HostLists } from './contacted-hosts.ts';
 export type Coverage = HostLists & {
   /** The calls that were allowed or denied. */
   readonly governedCalls: number;
-  /** Undefined if the sidecar was joined, because its policies also serve other commands. */
+  /** The policies that no call matched. It is undefined for a joined sidecar, which also serves other commands. */
   readonly unmatchedPolicies: readonly string[] | undefined;
 };
 

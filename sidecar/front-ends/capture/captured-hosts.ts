@@ -9,9 +9,9 @@ import type { CatalogProvider } from '../../../core/providers/catalog.ts';
 import {
   type CatalogApi,
   closestApi,
+  coversHost,
   GovernedHosts,
   type ModelHost,
-  wildcardOf,
 } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../protocol/providers.ts';
@@ -222,10 +222,7 @@ export class CapturedHosts {
     const url = /^[\w.:[\]-]+$/.test(authority) ? URL.parse(given) : null;
     if (url === null) return undefined;
     const name = hostOf(url);
-    const isProvider =
-      scheme === 'https' &&
-      portOf(url) === 443 &&
-      (this.#atUsualPort.includes(name) || this.#atUsualPort.includes(wildcardOf(name)));
+    const isProvider = scheme === 'https' && portOf(url) === 443 && coversHost(this.#atUsualPort, name);
     if (!isProvider && !this.#ownKeys.includes(toKey(url, name))) return undefined;
     const local = isSameOrigin(USUAL_OLLAMA, url) ? LOCAL_OLLAMA : undefined;
     const host = new CapturedHost(url, isProvider ? this.#providers.find(name) : local, this.#sources);

@@ -50,7 +50,8 @@ export async function openCapture(
   const wanted = hosts.names;
   const certificates = await certify(wanted);
   // A pod keeps its certificates when its sidecar is upgraded: a new CA would fail every captured call of its agents.
-  const lacking = wanted.filter((name) => !certificates.servers.some(({ names }) => names.includes(name)));
+  const certified = new Set(certificates.servers.flatMap(({ names }) => names));
+  const lacking = wanted.filter((name) => !certified.has(name));
   if (lacking.length > 0) {
     hosts.exclude(lacking);
     log.warn('these hosts are not captured until the pod is replaced', { address: summarize(lacking) });

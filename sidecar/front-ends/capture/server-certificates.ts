@@ -1,7 +1,7 @@
 // Selects the certificate for the host name that a TLS client asks for.
 
 import type { SecureContext, TlsOptions } from 'node:tls';
-import { wildcardOf } from '../../../core/providers/hosts.ts';
+import { coversHost } from '../../../core/providers/hosts.ts';
 import type { CaptureCertificates, ServerCertificate } from './captured.ts';
 
 /** The options of a TLS server. A client that names no certified host gets the first certificate. */
@@ -19,7 +19,7 @@ export function toServerOptions({ servers, key }: CaptureCertificates): TlsOptio
     cert: servers[0]?.cert,
     SNICallback: (servername, done) => {
       const host = servername.toLowerCase().replace(/\.$/, '');
-      const server = servers.find(({ names }) => names.includes(host) || names.includes(wildcardOf(host)));
+      const server = servers.find(({ names }) => coversHost(names, host));
       done(null, server && contextOf(server));
     },
   };

@@ -181,7 +181,7 @@ const ROUTER =
 
 /**
  * The models to check besides the requested one: the other models of the call, and an unknown one if any of its models
- * is a router. Undefined if there are none.
+ * is a router. Returns undefined if there are none.
  */
 export function modelsBeside({
   model: requested,
