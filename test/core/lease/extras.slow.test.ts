@@ -66,7 +66,7 @@ it('a budget with its extras is never exceeded, whatever is lost or dead and how
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const person = new Person(seed);
-      person.expectWithin(runFaultyWorld(RULE, seed, (world) => person.meddle(world)).world);
+      person.expectWithin(runFaultyWorld(RULE, seed, { meddle: (world) => person.meddle(world) }).world);
     }),
     { numRuns: 2 },
   );

@@ -1,9 +1,11 @@
-// A random world in which everything goes wrong that the rule must stand.
+// Random worlds with every fault that a limit must withstand.
 
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
-import { createBudget, createRate, MINUTE_MS } from './figures.ts';
-import { SharedWorld } from './shared-world.ts';
+import { ruleOf } from '../policy/planned-rules.ts';
+import { createBudget, createRate, createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { HubWorld } from './hub-world.ts';
+import { SharedWorld, type WorldOptions } from './shared-world.ts';
 
 const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
 const USERS = ['ann', 'ben', 'cem'];
@@ -17,12 +19,17 @@ export const FAULTY_LIMITS = {
   'a budget': createBudget(1_500),
 } as const;
 
-/** Runs one, heals it, and lets it go on for a while. `story`: what happened when. `meddle` comes before each fault. */
-export function runFaultyWorld(limit: LimitRule, seed: number, meddle?: (world: SharedWorld) => void) {
+type FaultyOptions = Pick<WorldOptions, 'transcript'> & {
+  /** Called before each fault. */
+  readonly meddle?: (world: SharedWorld) => void;
+};
+
+/** Runs a rate or budget under random faults, then heals the world. `story` lists the faults. */
+export function runFaultyWorld(limit: LimitRule, seed: number, { meddle, ...options }: FaultyOptions = {}) {
   const { between, pick } = createChoices(seed);
   const rule: LimitRule = { ...limit, per: ['user'], failureMode: 'Closed', maxWaitMs: pick([0, 0, 2_000]) };
   const sidecars = pick([2, 3, 5]);
-  const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)] });
+  const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)], ...options });
   // Each sidecar serves one user at a time, not at all, lightly or beyond the limit.
   const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
   const mostPerS = Math.max(20, (2_000 * rule.shape.limit) / rule.shape.windowMs);
@@ -67,4 +74,74 @@ export function runFaultyWorld(limit: LimitRule, seed: number, meddle?: (world: 
   for (const at of habits.keys()) world.heal(at);
   world.run(20_000);
   return { world, rule, story };
+}
+
+/**
+ * The same for a concurrency limit. `deaths` lists when each sidecar was restarted. Calls end before a new owner stops
+ * waiting for a sidecar, so no exception of the guarantees applies.
+ */
+export function runFaultySlots(seed: number, options: Omit<FaultyOptions, 'meddle'> = {}) {
+  const { between, pick } = createChoices(seed);
+  const [max, sidecars] = [pick([4, 6, 12, 40]), pick([2, 3])];
+  const failureMode = pick(['Share', 'Share', 'Closed'] as const);
+  const rule = createSlots(max, { per: ['user'], failureMode, maxWaitMs: pick([0, 2_000]) });
+  const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)], ...options });
+  if (between(0, 3) === 0) world.old.add(0);
+  const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
+  for (const [at, habit] of habits.entries())
+    world.keepCalling(at, max / 2, () =>
+      between(1, 100) <= habit.percent ? { user: habit.user, lastsMs: between(1, 6_000) } : undefined,
+    );
+  const deaths = habits.map((): number[] => []);
+  let hasOwner = true;
+  const changeOwner = (): void => {
+    if (hasOwner) world.killOwner();
+    else world.startOwner({ concurrencyShares: pick(['on', 'on', 'on', 'off'] as const) });
+    hasOwner = !hasOwner;
+  };
+  const faults: readonly ((at: number) => unknown)[] = [
+    (at) => world.cutOff(at),
+    (at) => world.deaf.add(at),
+    (at) => world.heal(at),
+    () => habits.map((_, at) => world.heal(at)),
+    changeOwner,
+    () => [changeOwner(), changeOwner()],
+    (at) => [deaths[at]?.push(world.nowMs), world.restart(at)],
+  ];
+  for (let step = 0; step < STEPS; step++) {
+    for (const habit of habits)
+      Object.assign(habit, { user: pick(['ann', 'ann', 'ben']), percent: pick([0, 5, 5, 100]) });
+    world.run(between(200, 20_000));
+    pick(faults)(between(0, sidecars - 1));
+  }
+  for (const habit of habits) habit.percent = 0;
+  for (const at of habits.keys()) world.heal(at);
+  if (!hasOwner) changeOwner();
+  world.run(30_000);
+  return { world, max, deaths };
+}
+
+/** The same for a budget over four clusters. The hub or the clusters are restored, but not both. */
+export function runFaultyClusters(seed: number, options: Omit<FaultyOptions, 'meddle'> = {}) {
+  const budget = { limit: 30_000, period: 'Hour', scope: 'AllClusters' };
+  const rule = ruleOf({ unit: 'TotalTokens', reserve: 'Strict', rates: undefined, budget });
+  const world = new HubWorld({ seed, rule, clusters: 4, startMs: HOUR_MS - 30_000, late: 20, ...options });
+  const { between, pick } = world.choices;
+  for (const cluster of world.clusters)
+    for (const at of [0, 1])
+      cluster.keepCalling(at, pick([0.2, 3]), () => ({ units: 150, used: between(50, 150), lastsMs: 100 }));
+  const isHubRestored = between(0, 1) === 0;
+  const backups = [world.records];
+  const faults: readonly ((at: number) => unknown)[] = [
+    (at) => world.replaceOwner(at, between(0, 3_000), !isHubRestored && between(0, 1) === 0),
+    (at) => world.cut.add(at),
+    () => world.cut.clear(),
+    () => world.startHub(isHubRestored ? pick(backups) : undefined),
+    () => backups.push(world.records),
+  ];
+  for (let step = 0; step < STEPS; step++) {
+    world.run(between(500, 8_000));
+    pick(faults)(between(0, 3));
+  }
+  return { world, rule };
 }

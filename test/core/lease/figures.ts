@@ -30,6 +30,11 @@ export function createBudget(limit: number, more: Partial<LimitRule> = {}): Limi
   return createRule({ unit: 'USD', shape, failureMode: 'Closed', ...more });
 }
 
+/** A concurrency limit. */
+export function createSlots(max: number, more: Partial<LimitRule> = {}): LimitRule {
+  return createRule({ unit: 'Concurrency', shape: { capacity: max, limit: 0, windowMs: 0 }, ...more });
+}
+
 function logNormal({ between }: Choices, median: number, sigma: number): number {
   const normal =
     Math.sqrt(-2 * Math.log(between(1, 1e9) / 1e9)) * Math.cos((Math.PI * between(0, 1e9)) / 1e9);

@@ -8,6 +8,7 @@ import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { Disk } from '../decide/crashing-process.ts';
 import { Agenda } from './agenda.ts';
 import { type DecidedCall, SharedWorld } from './shared-world.ts';
+import type { Transcript } from './transcript.ts';
 
 export type HubOptions = {
   readonly seed: number;
@@ -17,6 +18,7 @@ export type HubOptions = {
   readonly startMs?: number;
   /** Of a thousand draws, so many arrive after their deadline. */
   readonly late?: number;
+  readonly transcript?: Transcript | undefined;
 };
 
 /** Each way between a cluster and the hub. */
@@ -44,7 +46,7 @@ export class HubWorld {
   #owners = 0;
 
   constructor(options: HubOptions) {
-    const { seed, rule, clusters, startMs = 0 } = options;
+    const { seed, rule, clusters, startMs = 0, transcript } = options;
     this.#options = options;
     this.choices = createChoices(seed);
     this.agenda.nowMs = startMs;
@@ -53,7 +55,9 @@ export class HubWorld {
     for (let at = 0; at < clusters; at++) {
       const cluster = { agenda: this.agenda, serve: (owner: ShardOwner) => this.#draw(at, owner) };
       const owner = this.#newClusterOwner();
-      this.clusters.push(new SharedWorld({ seed: 1_000 * seed + at, rule, sidecars: 2, owner, cluster }));
+      this.clusters.push(
+        new SharedWorld({ seed: 1_000 * seed + at, rule, sidecars: 2, owner, cluster, transcript }),
+      );
     }
   }
 
@@ -133,6 +137,7 @@ export class HubWorld {
   #draw(at: number, { holder }: ShardOwner): void {
     const draw = holder?.takeDraw(this.nowMs);
     if (holder === undefined || draw === undefined) return;
+    this.#options.transcript?.add(this.nowMs, `cluster ${at} draws`, draw);
     let isOpen = true;
     const end = (reply?: DrawReply): void => {
       if (!isOpen) return;
@@ -168,6 +173,7 @@ export class HubWorld {
       const reply = hub.ledger.takeReply(cluster, this.nowMs);
       if (reply === undefined) continue;
       this.#open.delete(cluster);
+      this.#options.transcript?.add(this.nowMs, `hub replies to ${cluster}`, reply);
       answer(reply);
     }
     this.#awaited = hub.ledger.awaited;

@@ -272,7 +272,7 @@ describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {
   it.each([2, 4])('is never exceeded while overrides change and everything fails: seed %i', (seed) => {
     const { between, pick } = createChoices(1_000 + seed);
     let changes: Change[] = [];
-    const { world, story } = runFaultyWorld(limit, seed, (each) => {
+    const meddle = (each: SharedWorld): void => {
       if (between(0, 1) === 0) return;
       const { nowMs } = each;
       const drawn = ['ann', 'ben'].map((user) => ({
@@ -293,7 +293,8 @@ describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {
           { user, factor: 1, atMs: untilMs },
         ]),
       ];
-    });
+    };
+    const { world, story } = runFaultyWorld(limit, seed, { meddle });
     expect(excessOf(limit, changes, world.calls), [...story, JSON.stringify(changes)].join('\n')).toBe(0);
   });
 });

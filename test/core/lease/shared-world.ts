@@ -23,6 +23,7 @@ import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { Agenda } from './agenda.ts';
 import type { Faults } from './lossy-network.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
+import type { Transcript } from './transcript.ts';
 
 export type WorldOptions = {
   readonly seed: number;
@@ -38,6 +39,7 @@ export type WorldOptions = {
   readonly priorityOf?: (at: number) => Priority;
   /** For one of several clusters: their common time, and what else its owner sends. */
   readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
+  readonly transcript?: Transcript | undefined;
 };
 
 /** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
@@ -99,6 +101,7 @@ export class SharedWorld {
   /** When the last message arrives, by way. */
   readonly #arrivesMs = new Map<number, number>();
   readonly #cluster: WorldOptions['cluster'];
+  readonly #transcript: Transcript | undefined;
   readonly #serveAt: (atMs: number) => void;
   #rule: LimitRule;
   #revision = 1;
@@ -111,7 +114,9 @@ export class SharedWorld {
   #processes = 0;
   #busyUntilMs = 0;
 
-  constructor({ seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster }: WorldOptions) {
+  constructor(options: WorldOptions) {
+    const { seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster } = options;
+    this.#transcript = options.transcript;
     this.agenda = cluster?.agenda ?? new Agenda();
     this.#cluster = cluster;
     this.#serveAt = this.agenda.createTimer(() => this.#serve());
@@ -166,6 +171,13 @@ export class SharedWorld {
         denial,
         hasAsked,
       });
+      this.#transcript?.add(this.nowMs, `sidecar ${at} ${denial ? 'denies' : 'allows'}`, {
+        user,
+        units,
+        reason: denial?.reason,
+        waitMs: denial?.waitMs,
+        remaining: denial?.violations.map(({ remaining }) => remaining),
+      });
       if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
     });
   }
@@ -185,11 +197,13 @@ export class SharedWorld {
 
   /** No message reaches the sidecar, and none of it arrives, until `heal`. */
   cutOff(at: number): void {
+    this.#transcript?.add(this.nowMs, `sidecar ${at} is disconnected`);
     this.mute.add(at);
     this.deaf.add(at);
   }
 
   heal(at: number): void {
+    this.#transcript?.add(this.nowMs, `sidecar ${at} is reachable`);
     this.mute.delete(at);
     this.deaf.delete(at);
   }
@@ -221,9 +235,11 @@ export class SharedWorld {
       rule: this.#rule,
       clockRate,
       kept: saved,
+      onSave: (state) => this.#transcript?.add(this.nowMs, `sidecar ${at} saves`, state),
       send: (report) => {
         const owner = this.#owner;
         this.reports += 1;
+        this.#transcript?.addReport(this.nowMs, at, report);
         this.#send(at, 'up', () =>
           this.#read(() => {
             if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
@@ -237,6 +253,7 @@ export class SharedWorld {
   }
 
   killOwner(): void {
+    this.#transcript?.add(this.nowMs, 'owner ends', this.#handedOver);
     this.#heldShares =
       this.#owner?.takeHeldShares(this.nowMs).filter((share) => !isOfSlots(share)) ?? this.#heldShares;
     this.#owner = undefined;
@@ -264,6 +281,7 @@ export class SharedWorld {
 
   startOwner(more: Partial<OwnerStart> = {}): void {
     this.#epoch += 1;
+    this.#transcript?.add(this.nowMs, `owner ${this.#epoch} starts`);
     const past = {
       saved: [...this.#saved.values()],
       handedOver: this.#handedOver,
@@ -321,7 +339,9 @@ export class SharedWorld {
   #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
-    this.lost.push(...(this.#owner?.takeLostShares(this.nowMs) ?? []));
+    const lost = this.#owner?.takeLostShares(this.nowMs) ?? [];
+    for (const { units } of lost) this.#transcript?.add(this.nowMs, `owner writes off ${units}`);
+    this.lost.push(...lost);
     this.#serveAt(this.nowMs);
   }
 
@@ -348,6 +368,7 @@ export class SharedWorld {
     const at = this.#register.get(instance) ?? -1;
     const reply = leasesSlots && !this.old.has(at) ? { ...known, leasesSlots } : known;
     const sidecar = this.sidecars[at];
+    this.#transcript?.addReply(this.nowMs, at, reply);
     if (sidecar?.instance === instance)
       this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
   }
@@ -356,6 +377,7 @@ export class SharedWorld {
   #saveSlots(owner: ShardOwner): void {
     const shares = owner.takeHeldShares(this.nowMs);
     this.#savedSlots = shares.filter(isOfSlots);
+    this.#transcript?.add(this.nowMs, 'owner saves slots', this.#savedSlots);
     this.#isSavingSlots = true;
     this.agenda.at(this.nowMs + 300, () => {
       this.#isSavingSlots = false;
@@ -366,6 +388,8 @@ export class SharedWorld {
 
   #save(due: DueUse | undefined): void {
     const nameOf = ({ kind, key }: BucketName): string => JSON.stringify([kind, key]);
+    if (due !== undefined)
+      this.#transcript?.add(this.nowMs, 'owner saves', [...due.forgotten, ...due.records]);
     for (const name of due?.forgotten ?? []) this.#saved.delete(nameOf(name));
     for (const record of due?.records ?? []) this.#saved.set(nameOf(record), record);
   }

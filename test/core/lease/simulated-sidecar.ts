@@ -36,6 +36,7 @@ export type SidecarStart = {
   readonly clockRate: number;
   /** Of an earlier process. */
   readonly kept: SavedShares | undefined;
+  readonly onSave: (state: SavedShares) => void;
   readonly send: (report: SidecarReport) => void;
 };
 
@@ -83,6 +84,7 @@ export class SimulatedSidecar {
     this.#shares.saveWith((written) => {
       this.kept = written;
       this.writes += 1;
+      start.onSave(written);
     });
     this.#wakeAt = agenda.createTimer(() => this.#wake());
     this.#shardClient = new ShardClient(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);

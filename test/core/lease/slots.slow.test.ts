@@ -2,16 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createChoices } from '../../../scripts/corpus/random.ts';
-import { createRule } from '../sample-rules.ts';
-import { HOUR_MS, MINUTE_MS } from './figures.ts';
+import { runFaultySlots } from './faulty-world.ts';
+import { createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
 import { type DecidedCall, SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
 
 const LONG = { lastsMs: 10 * HOUR_MS };
-
-function createSlots(max: number, more: Partial<LimitRule> = {}): LimitRule {
-  return createRule({ unit: 'Concurrency', shape: { capacity: max, limit: 0, windowMs: 0 }, ...more });
-}
 
 /** Each sidecar has made one call, and holds what it gets for that. */
 function connect(rule: LimitRule, sidecars = 2, more: Partial<WorldOptions> = {}): SharedWorld {
@@ -263,54 +258,10 @@ it('more keys than a report has room for are reserved at the owner, and get shar
   expect(fill(world, 0, 1, { user: 'late', ms: 0 })).toBe(1);
 });
 
-const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
-
-/** Calls end before a new owner stops waiting for a sidecar, so no exception of the guarantees applies. */
-function runFaults(seed: number) {
-  const { between, pick } = createChoices(seed);
-  const [max, sidecars] = [pick([4, 6, 12, 40]), pick([2, 3])];
-  const failureMode = pick(['Share', 'Share', 'Closed'] as const);
-  const rule = createSlots(max, { per: ['user'], failureMode, maxWaitMs: pick([0, 2_000]) });
-  const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)] });
-  if (between(0, 3) === 0) world.old.add(0);
-  const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
-  for (const [at, habit] of habits.entries())
-    world.keepCalling(at, max / 2, () =>
-      between(1, 100) <= habit.percent ? { user: habit.user, lastsMs: between(1, 6_000) } : undefined,
-    );
-  const deaths = habits.map((): number[] => []);
-  let hasOwner = true;
-  const changeOwner = (): void => {
-    if (hasOwner) world.killOwner();
-    else world.startOwner({ concurrencyShares: pick(['on', 'on', 'on', 'off'] as const) });
-    hasOwner = !hasOwner;
-  };
-  const faults: readonly ((at: number) => unknown)[] = [
-    (at) => world.cutOff(at),
-    (at) => world.deaf.add(at),
-    (at) => world.heal(at),
-    () => habits.map((_, at) => world.heal(at)),
-    changeOwner,
-    () => [changeOwner(), changeOwner()],
-    (at) => [deaths[at]?.push(world.nowMs), world.restart(at)],
-  ];
-  for (let step = 0; step < 16; step++) {
-    for (const habit of habits)
-      Object.assign(habit, { user: pick(['ann', 'ann', 'ben']), percent: pick([0, 5, 5, 100]) });
-    world.run(between(200, 20_000));
-    pick(faults)(between(0, sidecars - 1));
-  }
-  for (const habit of habits) habit.percent = 0;
-  for (const at of habits.keys()) world.heal(at);
-  if (!hasOwner) changeOwner();
-  world.run(30_000);
-  return { world, max, deaths };
-}
-
 it.each(
   Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at),
 )('no fault lets more than max calls run, or loses a slot permanently (seed %i)', (seed) => {
-  const { world, max, deaths } = runFaults(seed);
+  const { world, max, deaths } = runFaultySlots(seed);
   expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
   const before = world.calls.length;
   for (let round = 0; round < 6; round++) {
