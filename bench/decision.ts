@@ -8,6 +8,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { RateLimiterMemory } from 'rate-limiter-flexible';
+import { allocateBucket } from '../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../core/bucket/bucket-table.ts';
 import type { Call } from '../core/call/call.ts';
 import { type CallCost, createModelCost } from '../core/call/cost.ts';
@@ -141,7 +142,7 @@ function createChains(allocate: (rule: LimitRule) => number): Chain[] {
 
 function createReserver(name: string, countsSettling: boolean): Contestant {
   const buckets = new BucketTable();
-  const chains = createChains(({ shape }) => buckets.allocate(shape, shape.capacity, 0));
+  const chains = createChains(({ shape }) => allocateBucket(buckets, shape, shape.capacity, 0));
   const engine = new Engine(buckets);
   return {
     name,

@@ -1,186 +1,314 @@
-// The state of all buckets, in layers over the same rows: bucket-rows.ts, budget-rows.ts, lease-rows.ts, chunk-rows.ts
-// and this file. This one edits limits, saves and resumes use, and computes waits. Invariants:
-// - An edit of a limit forgets no use: what was used stays used, or is remembered as forgiven.
-// - Only a bucket that equals a new one is forgettable, so an eviction resets no limit.
+// The state of all buckets, with their refill, charge and refund. Each bucket is a row of numbers in one typed array,
+// so a decision reads one cache line for each bucket and no objects. Everything else is a module of functions over this
+// table: budget-rows.ts, lease-rows.ts, chunk-rows.ts, bucket-lifecycle.ts, bucket-usage.ts and bucket-waits.ts.
+//
+// A token bucket conserves units, and its refill stops at `capacity - withheld`:
+//
+//   level + fraction / window = initial level + refilled - charged + refunded
+//
+// Example: a full bucket of 10 refills 10 a second. A call reserves 6: level 4. After 250 ms the level is 6, and the
+// fraction 500/1000. The call then closes, having used 1. Had it reserved only 1, the bucket would be full by now, so
+// the refund is 3.5 and not 5: level 10.
+//
+// Invariants:
+// - Levels are whole numbers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
+//   loses nothing, however often a bucket is read.
+// - A refill never moves the time of a bucket back. Time is in whole monotonic milliseconds.
+// - A refund never leaves a bucket fuller than if the call had reserved only what it used.
 
-import { FIELDS } from './bucket-rows.ts';
-import type { BucketShape, Slot } from './bucket-shape.ts';
-import { ChunkRows } from './chunk-rows.ts';
-import { msToRefill } from './refill.ts';
-import { regained, type SavedUse } from './saved-use.ts';
+import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
+import { Budget } from './budget.ts';
+import type { Chunk, ChunkAccount } from './chunk.ts';
+import { ForgivenUse } from './forgiven-use.ts';
+import { EXACT_PRODUCT } from './refill.ts';
+import { RefundHistory } from './refund-history.ts';
 import { SessionSet } from './session-set.ts';
-import type { WindowRoom } from './window-room.ts';
+import type { BucketRow, SideBucket } from './side-bucket.ts';
+import { WallClock } from './wall-clock.ts';
+import { WindowBucket } from './window-bucket.ts';
+import { WindowLog } from './window-log.ts';
 
-const { LEVEL, CAPACITY, LIMIT, WINDOW, FRACTION } = FIELDS;
+/** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
+type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
 
-/** The use of a budget by other processes: see `useElsewhere`. */
-type ElsewhereUse = {
-  readonly before: SavedUse | undefined;
-  readonly saved: SavedUse | undefined;
-  readonly held: number | undefined;
+/** A token bucket at its owner, while sidecars hold shares or fallback allowances of it. */
+export type LeasedBucket = {
+  /** Units per window: those that still refill here, and those of the whole limit. */
+  readonly limit: number;
+  readonly wholeLimit: number;
+  /** The bucket stays this many units below its capacity. */
+  readonly held: number;
+  /** Units that were taken from the bucket, but do not count as used. */
+  readonly aside: number;
 };
 
-/** Buckets of every kind, by slot. */
-export class BucketTable extends ChunkRows {
+/** The rate at which an owner is expected to lease, in thousandths of a unit per second, and a budget's period. */
+export type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number };
+
+const INITIAL_ROWS = 256;
+
+// The fields of a row.
+/** Units left; below 0 is debt. Valid as of UPDATED_AT. */
+const LEVEL = 0;
+const UPDATED_AT = 1;
+const CAPACITY = 2;
+const LIMIT = 3;
+const WINDOW = 4;
+/** The partly refilled unit, as a numerator over the window, in [0, window). */
+const FRACTION = 5;
+/** The level has not risen since the reservations with this mark or a later one. Earlier ones are "old". */
+const FRESH_MARK = 6;
+/** How many old reservations are open. Their refund may not fit in full: see `#closeOld`. */
+const OPEN_OLD = 7;
+const ROW_SHIFT = 3;
+
+/** The fields, for `at` and `put`. The constants are not exported themselves, so that the hot loops can inline them. */
+export const FIELDS = { LEVEL, UPDATED_AT, CAPACITY, LIMIT, WINDOW, FRACTION, FRESH_MARK };
+
+/**
+ * Buckets of every kind, by row. It grows by doubling; the key table bounds its size. Code outside core/bucket/ may read
+ * the public fields, but changes them only through the functions of this folder.
+ */
+export class BucketTable {
+  #state = new Float64Array(INITIAL_ROWS << ROW_SHIFT);
+  /** The number of open reservations of each bucket. */
+  #open = new Int32Array(INITIAL_ROWS);
+  /** A token bucket or drawn budget stays this many units below its capacity. */
+  withheld = new Float64Array(INITIAL_ROWS);
+  readonly forgiven = new ForgivenUse();
+  /** The state beyond the row. Token buckets and gauges have none. */
+  readonly sides: (SideBucket | undefined)[] = [];
+  readonly #history = new RefundHistory(INITIAL_ROWS);
+  readonly #free: Slot[] = [];
+  #used = 0;
+  #nextMark = 0;
+
+  // The state of budget-rows.ts.
+  readonly clock = new WallClock();
+  /** The end of a period visits only these rows, however many other buckets there are. */
+  readonly budgetSlots = new Set<Slot>();
+  /** No budget resets before this wall-clock time; Infinity without budgets. */
+  nextResetWallMs = Number.POSITIVE_INFINITY;
+
+  // The state of lease-rows.ts.
+  readonly leased = new Map<Slot, LeasedBucket>();
+  /** The buckets that hold this sidecar's share of a shared bucket. */
+  readonly shares = new Set<Slot>();
+  /** How fast the owners of shares are expected to lease more. */
+  readonly expected = new Map<Slot, ExpectedUnits>();
+
+  // The state of chunk-rows.ts. Chunks and accounts stay after their period, until they are replaced.
+  readonly drawn = new Set<Slot>();
+  readonly chunks = new Map<Slot, Chunk>();
+  readonly accounts = new Map<Slot, readonly ChunkAccount[]>();
+
+  // The state of bucket-usage.ts.
   /** Units that open calls of other processes may refund to a budget. No entry if they have no call open. */
-  readonly #heldElsewhere = new Map<Slot, number>();
+  readonly heldElsewhere = new Map<Slot, number>();
 
-  override release(slot: Slot): void {
-    super.release(slot);
-    this.#heldElsewhere.delete(slot);
+  /** The number of rows in use. */
+  get size(): number {
+    return this.#used - this.#free.length;
   }
 
-  /** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
-  isForgettable(slot: Slot, nowMs: number): boolean {
-    if (this.isOpen(slot) || this.shares.has(slot) || this.extrasOf(slot) !== undefined) return false;
-    if ((this.chunkAt(slot) ?? this.accountsAt(slot)) !== undefined) return false;
-    // A new budget could hand out a period that this one has handed out.
-    if (this.isBudget(slot) && this.budgetOf(slot).doubtsClock(nowMs)) return false;
-    this.refill(slot, nowMs);
-    const isFull = this.levelOf(slot) + this.undrawnOf(slot) >= this.capacityOf(slot);
-    return isFull && this.forgiven.of(slot, this.at(slot, WINDOW)) === 0;
+  /** Adds a row with `level` units, at most its capacity. Only for `allocateBucket`, which also sets up budgets. */
+  addRow(shape: BucketShape, level: number, nowMs: number): Slot {
+    const slot = this.#free.pop() ?? this.#used++;
+    const row = slot << ROW_SHIFT;
+    if (row >= this.#state.length) this.#grow();
+    const state = this.#state;
+    state[row + LEVEL] = Math.min(level, shape.capacity);
+    state[row + UPDATED_AT] = nowMs;
+    state[row + CAPACITY] = shape.capacity;
+    state[row + LIMIT] = shape.limit;
+    state[row + WINDOW] = shape.windowMs;
+    this.#open[slot] = 0;
+    this.withheld[slot] = 0;
+    this.begin(slot, shape);
+    return slot;
   }
 
-  /** Gives a bucket a new shape. Its use (capacity - level) stays, but a lower limit puts no token bucket into debt. */
-  reshape(slot: Slot, shape: BucketShape, nowMs: number): void {
-    // The owner sets the shape of a share.
-    if (this.shares.has(slot)) return;
-    if (this.at(slot, WINDOW) !== shape.windowMs) {
-      throw new Error(`bucket ${slot} cannot change its window`);
-    }
-    this.refill(slot, nowMs);
-    const more = shape.capacity - this.limitOf(slot);
-    if (shape.calendar !== undefined) {
-      const limit = { before: this.limitOf(slot), now: shape.capacity };
-      this.budgetOf(slot).reshape(shape.calendar, limit);
-    }
-    this.put(slot, CAPACITY, this.capacityOf(slot) + more);
-    this.put(slot, LIMIT, shape.limit);
-    const leased = this.leased.get(slot);
-    if (leased !== undefined) this.leased.set(slot, { ...leased, wholeLimit: shape.limit });
-    const isOther = this.windowOf(slot)?.kind !== shape.side;
-    const takenBack = this.forgiven.takeBack(slot, isOther ? Number.POSITIVE_INFINITY : more, shape.windowMs);
-    this.put(slot, LEVEL, this.levelOf(slot) + more - takenBack);
-    if (isOther) this.begin(slot, shape);
-    else if (this.isEven(slot)) this.#forgive(slot, -more);
-    if (this.isBudget(slot)) this.setDrawn(slot, shape.isDrawn === true);
+  /** Frees a row. Release only a bucket that `isForgettable`: anything else would reset a limit. */
+  release(slot: Slot): void {
+    if (this.isOpen(slot)) throw new Error(`bucket ${slot} released with open reservations`);
+    this.forgiven.forget(slot);
+    this.sides[slot] = undefined;
+    this.budgetSlots.delete(slot);
+    this.leased.delete(slot);
+    this.shares.delete(slot);
+    this.expected.delete(slot);
+    this.drawn.delete(slot);
+    this.heldElsewhere.delete(slot);
+    this.#free.push(slot);
   }
 
-  /** The use of a bucket now, as it is saved. Refill it first. */
-  useOf(slot: Slot, nowMs: number): SavedUse {
-    const capacity = this.capacityOf(slot) - this.undrawnOf(slot);
-    const used = capacity - this.levelOf(slot) - (this.leased.get(slot)?.aside ?? 0);
-    const wallMs = this.wallMs(nowMs);
-    if (this.isBudget(slot)) {
-      const { endMs, lowered, extras, idleEnd, setBack } = this.budgetOf(slot);
-      const [chunk, accounts] = [this.chunkAt(slot), this.accountsAt(slot)];
-      const mostAllowed = this.isDrawn(slot) ? capacity : this.limitOf(slot) + lowered;
-      const use = { used, wallMs, mostAllowed, periodEndMs: endMs };
-      const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
-      return isPlain ? use : { ...use, extras, idleEnd, setBack, chunk, accounts };
-    }
-    const forgiven = this.forgiven.of(slot, this.at(slot, WINDOW));
-    return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
+  /** Units left; below 0 is debt. Valid as of the last refill. */
+  levelOf(slot: Slot): number {
+    return this.at(slot, LEVEL);
   }
 
-  /** The units of saved use that still count, less those that have come back since by the wall clock. */
-  usedSince(slot: Slot, saved: SavedUse, nowMs: number): number {
-    const wallMs = this.wallMs(nowMs);
-    return (
-      this.sides[slot]?.usedSince(saved, this.limitOf(slot), wallMs) ??
-      Math.max(0, saved.used - regained(saved, this.shapeOf(slot), wallMs).units)
-    );
+  capacityOf(slot: Slot): number {
+    return this.at(slot, CAPACITY);
   }
 
-  /** True if a process that resumed from `saved` would forget charges that were made since. */
-  isStale(slot: Slot, saved: SavedUse, nowMs: number): boolean {
-    return this.sides[slot]?.isStale(saved, this.wallMs(nowMs)) === true;
+  /** The units of a budget that the hub has not leased to this cluster; 0 unless the bucket is drawn. */
+  undrawnOf(slot: Slot): number {
+    return this.isBudget(slot) ? (this.withheld[slot] as number) : 0;
   }
 
-  /** Takes over use that an earlier run, or another process, has saved. */
-  resume(slot: Slot, saved: SavedUse, nowMs: number): void {
-    const capacity = this.limitOf(slot);
-    // This comes first: after a change of the calendar, the saved period may seem to have ended early.
-    if (this.isBudget(slot)) {
-      this.budgetOf(slot).resume(saved, capacity, nowMs);
-      this.expectReset(this.budgetOf(slot));
-    }
-    const used = this.usedSince(slot, saved, nowMs);
-    if (this.isBudget(slot)) this.#adoptSaved(slot, saved, nowMs);
-    this.put(slot, LEVEL, this.capacityOf(slot) - this.undrawnOf(slot) - used);
-    if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
-    if (this.sides[slot] === undefined && used > 0)
-      this.put(slot, FRACTION, regained(saved, this.shapeOf(slot), this.wallMs(nowMs)).part);
+  /** The size of a bucket without extras. */
+  limitOf(slot: Slot): number {
+    return this.at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
   }
 
   /**
-   * Applies what other processes have spent of a budget: the difference between the use that was saved `before` and is
-   * `saved` now. Their open calls may refund `held` units; undefined if they have none open. Returns true if anything
-   * changed.
+   * Units that a token bucket can still refill. Negative if it holds too much, because its limit was lowered while
+   * units were leased. Leased units never put the bucket into debt.
    */
-  useElsewhere(slot: Slot, { before, saved, held }: ElsewhereUse, nowMs: number): boolean {
-    const usedOf = (use: SavedUse | undefined): number =>
-      use === undefined ? 0 : this.usedSince(slot, use, nowMs);
-    const used = usedOf(saved) - usedOf(before);
-    const capacity = this.capacityOf(slot);
-    this.#adoptSaved(slot, saved, nowMs);
-    if (used > 0) this.chargeMore(slot, used);
-    else this.giveBack(slot, -used);
-    const heldBefore = this.#heldElsewhere.get(slot);
-    if (held === undefined) this.#heldElsewhere.delete(slot);
-    else this.#heldElsewhere.set(slot, held);
-    return used !== 0 || held !== heldBefore || capacity !== this.capacityOf(slot);
+  missingOf(slot: Slot): number {
+    const level = this.at(slot, LEVEL);
+    const missing = this.at(slot, CAPACITY) - (this.withheld[slot] as number) - level;
+    if (missing >= 0) return missing;
+    // A share may keep all that its owner has leased.
+    return this.shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
   }
 
-  /** Units that may come back to a budget when calls of other processes end. */
-  heldElsewhere(slot: Slot): number {
-    return this.#heldElsewhere.get(slot) ?? 0;
+  /** True for a gauge (concurrency). It gets units back only when calls end. */
+  isGauge(slot: Slot): boolean {
+    return this.at(slot, WINDOW) === 0;
   }
 
-  /** True if a budget has an open call of its running period, here or in another process. */
-  isSpending(slot: Slot): boolean {
-    return this.isSpendingHere(slot) || this.#heldElsewhere.has(slot);
+  /** True for a budget. It does not refill before its period ends. */
+  isBudget(slot: Slot): boolean {
+    return this.at(slot, WINDOW) === BUDGET_WINDOW_MS;
   }
 
-  /** Milliseconds until the period ends; Infinity for a budget that never resets. */
-  periodLeftMs(slot: Slot, nowMs: number): number {
-    const endMs = this.periodEndMs(slot);
-    if (endMs === Number.MAX_SAFE_INTEGER) return Number.POSITIVE_INFINITY;
-    return Math.max(1, Math.ceil(endMs - this.wallMs(nowMs)));
+  /** True for a token bucket, which refills evenly. */
+  isEven(slot: Slot): boolean {
+    return !this.isGauge(slot) && this.sides[slot] === undefined;
   }
 
-  /** Whole milliseconds until the bucket holds `amount`, without other charges; Infinity for never. Refill it first. */
-  waitMs(slot: Slot, amount: number, nowMs: number): number {
-    const missing = amount - this.levelOf(slot);
-    if (missing <= 0) return 0;
+  /** True if the bucket has an open reservation. */
+  isOpen(slot: Slot): boolean {
+    return this.#open[slot] !== 0;
+  }
+
+  /** As `isSpending`, for this process alone. */
+  isSpendingHere(slot: Slot): boolean {
+    return this.#open[slot] !== this.at(slot, OPEN_OLD);
+  }
+
+  /** The wall clock at a monotonic time, by the last `setWallClock`. */
+  wallMs(nowMs: number): number {
+    return this.clock.at(nowMs);
+  }
+
+  /** When the running period of a budget ends, by the wall clock, as a whole number; 0 for other buckets. */
+  periodEndMs(slot: Slot): number {
+    const expected = this.expected.get(slot);
+    if (expected !== undefined) return expected.periodEndMs;
+    return this.isBudget(slot) ? Math.min(this.budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
+  }
+
+  /** Brings a bucket to `nowMs`. Going back in time does nothing. */
+  refill(slot: Slot, nowMs: number): void {
+    const row = slot << ROW_SHIFT;
+    if (nowMs > (this.#state[row + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+  }
+
+  /**
+   * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
+   * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
+   */
+  firstShort(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
+    const { slots, chargeAt } = charged;
+    const state = this.#state;
+    const count = slots.length;
+    let i = from;
+    // The rare cases leave the loop: with a function call inside, the compiled loop is half as fast.
+    for (; i < count; i++) {
+      const row = (slots[i] as number) << ROW_SHIFT;
+      if (nowMs > (state[row + UPDATED_AT] as number)) break;
+      if ((cost[chargeAt[i] as number] as number) > (state[row + LEVEL] as number)) break;
+    }
+    return i === count ? count : this.#firstShortFrom(charged, cost, nowMs, i);
+  }
+
+  /** Charges each bucket its amount. Refill them first. */
+  chargeAll({ slots, chargeAt }: ChargedBuckets, cost: ArrayLike<number>): void {
+    const state = this.#state;
+    const open = this.#open;
+    const count = slots.length;
+    for (let i = 0; i < count; i++) {
+      const slot = slots[i] as number;
+      const row = slot << ROW_SHIFT;
+      state[row + LEVEL] = (state[row + LEVEL] as number) - (cost[chargeAt[i] as number] as number);
+      open[slot] = (open[slot] as number) + 1;
+    }
+  }
+
+  /**
+   * A new mark: the ascending number under which a reservation is charged and closed. Refill all buckets of the
+   * reservation first.
+   */
+  nextMark(): number {
+    return this.#nextMark++;
+  }
+
+  /** Charges `amount` for a new reservation. Refill the bucket first. */
+  charge(slot: Slot, amount: number): void {
+    this.chargeMore(slot, amount);
+    this.#open[slot] = (this.#open[slot] as number) + 1;
+  }
+
+  /** Charges `amount` more, into debt if need be. */
+  chargeMore(slot: Slot, amount: number): void {
+    this.#state[(slot << ROW_SHIFT) + LEVEL] = this.at(slot, LEVEL) - amount;
+  }
+
+  /**
+   * Closes a reservation. Refill the bucket first. Usage beyond the reservation is charged, into debt if need be.
+   *
+   * - A token bucket gets back only what it would still hold, had it been charged the actual cost from the start.
+   * - A gauge gets back all that was reserved.
+   * - A budget changes the period in which the reservation was made.
+   */
+  close(slot: Slot, mark: number, reserved: number, used: number): void {
+    const row = slot << ROW_SHIFT;
+    const state = this.#state;
+    this.#open[slot] = (this.#open[slot] as number) - 1;
+    const unused = state[row + WINDOW] === 0 ? reserved : reserved - used;
+    if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(slot, mark, unused);
+    // The level has not risen since, so the whole refund fits.
+    else state[row + LEVEL] = (state[row + LEVEL] as number) + unused;
+  }
+
+  /** Reads one of the `FIELDS` of a row. Only for core/bucket/. */
+  at(slot: Slot, field: number): number {
+    return this.#state[(slot << ROW_SHIFT) + field] as number; // The index comes from addRow(), so the row exists.
+  }
+
+  /** Writes one of the `FIELDS` of a row. Only for core/bucket/. */
+  put(slot: Slot, field: number, value: number): void {
+    this.#state[(slot << ROW_SHIFT) + field] = value;
+  }
+
+  /** A copy of the row, as its side reads it. */
+  rowOf(slot: Slot): BucketRow {
+    return {
+      level: this.levelOf(slot),
+      capacity: this.capacityOf(slot),
+      limit: this.limitOf(slot),
+      atMs: this.at(slot, UPDATED_AT),
+      mark: this.at(slot, FRESH_MARK),
+      open: (this.#open[slot] as number) - this.at(slot, OPEN_OLD),
+    };
+  }
+
+  /** The side of a window log or session set; undefined for other buckets. */
+  windowOf(slot: Slot): WindowBucket | undefined {
     const side = this.sides[slot];
-    if (side !== undefined) return side.waitMs(this.rowOf(slot), amount, nowMs);
-    // It is a share of a budget.
-    if (this.periodEndMs(slot) > 0) return this.periodLeftMs(slot, nowMs);
-    const limit = this.refillLimit(slot);
-    if (limit === 0 || amount > this.capacityOf(slot)) return Number.POSITIVE_INFINITY;
-    return msToRefill({ limit, windowMs: this.at(slot, WINDOW) }, missing, this.at(slot, FRACTION));
-  }
-
-  /** Fractional milliseconds in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets. */
-  refillMs(slot: Slot, amount: number): number {
-    const limit = this.refillLimit(slot);
-    return limit === 0 ? Number.POSITIVE_INFINITY : (amount * this.at(slot, WINDOW)) / limit;
-  }
-
-  /**
-   * When the bucket would have been empty, had it only refilled since; after `nowMs` if it is in debt. Milliseconds
-   * with their fraction; -Infinity at a rate of 0. Refill it first.
-   */
-  emptyAtMs(slot: Slot, nowMs: number): number {
-    const held = this.levelOf(slot) * this.at(slot, WINDOW) + this.at(slot, FRACTION);
-    const limit = this.at(slot, LIMIT);
-    return limit === 0 ? Number.NEGATIVE_INFINITY : nowMs - held / limit;
-  }
-
-  /** When the used units of a window log or session set come back, as of the last refill; undefined for other kinds. */
-  roomOf(slot: Slot): WindowRoom | undefined {
-    return this.windowOf(slot)?.roomOf(this.rowOf(slot));
+    return side instanceof WindowBucket ? side : undefined;
   }
 
   /** The sessions of a bucket that counts them; undefined for other buckets. */
@@ -189,20 +317,174 @@ export class BucketTable extends ChunkRows {
     return side instanceof SessionSet ? side : undefined;
   }
 
-  #adoptSaved(slot: Slot, saved: SavedUse | undefined, nowMs: number): void {
-    const isRunning = saved !== undefined && this.budgetOf(slot).isRunning(saved, this.wallMs(nowMs));
-    this.setExtras(slot, isRunning ? saved.extras : undefined);
-    this.setIdleEnd(slot, saved?.idleEnd);
-    this.setChunk(slot, saved?.chunk);
-    this.setAccounts(slot, saved?.accounts);
+  /** The side of a budget. Throws for other buckets. */
+  budgetOf(slot: Slot): Budget {
+    const side = this.sides[slot];
+    if (side instanceof Budget) return side;
+    throw new Error(`bucket ${slot} is not a budget`);
   }
 
-  /** Forgives up to `most` units of a token bucket's debt. Earlier reservations then get no refund. */
-  #forgive(slot: Slot, most: number): void {
-    const units = Math.min(most, -this.levelOf(slot));
-    if (units <= 0) return;
-    this.forgiven.add(slot, units, this.at(slot, WINDOW));
-    this.put(slot, LEVEL, this.levelOf(slot) + units);
-    this.forgetReserved(slot);
+  /** Starts the bucket as this kind. Earlier reservations get no refund. */
+  begin(slot: Slot, { side, windowMs }: BucketShape): void {
+    const row = slot << ROW_SHIFT;
+    const created = side === undefined ? undefined : createWindow(side, windowMs);
+    this.sides[slot] = created;
+    this.#state[row + FRACTION] = 0;
+    this.#state[row + FRESH_MARK] = created?.freshMark(this.#nextMark) ?? this.#nextMark;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
+    this.#history.clear(slot);
+  }
+
+  /** Ensures that the reservations that are open now get no refund. */
+  forgetReserved(slot: Slot): void {
+    const row = slot << ROW_SHIFT;
+    this.#state[row + FRESH_MARK] = this.#nextMark;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
+    this.#history.clear(slot);
+  }
+
+  /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
+  #firstShortFrom(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
+    const { slots, chargeAt } = charged;
+    const state = this.#state;
+    const first = (slots[at] as number) << ROW_SHIFT;
+    if (nowMs <= (state[first + UPDATED_AT] as number)) {
+      const costsNothing = cost[chargeAt[at] as number] === 0;
+      return costsNothing ? this.firstShort(charged, cost, nowMs, at + 1) : at;
+    }
+    for (let i = at; i < slots.length; i++) {
+      const slot = slots[i] as number;
+      if (nowMs > (state[(slot << ROW_SHIFT) + UPDATED_AT] as number)) this.#advance(slot, nowMs);
+    }
+    return this.firstShort(charged, cost, nowMs, at);
+  }
+
+  #closeOld(slot: Slot, mark: number, unused: number): void {
+    const row = slot << ROW_SHIFT;
+    this.#state[row + OPEN_OLD] = this.at(slot, OPEN_OLD) - 1;
+    const side = this.sides[slot];
+    if (side !== undefined) {
+      // A refund may pay back a debt that a person has reset since.
+      this.#state[row + LEVEL] = Math.min(
+        this.levelOf(slot) + side.close(mark, unused),
+        this.capacityOf(slot) - this.undrawnOf(slot),
+      );
+      return;
+    }
+    const windowMs = this.at(slot, WINDOW);
+    if (unused < 0) this.chargeMore(slot, -unused);
+    if (!this.#history.end(slot, mark, Math.max(0, unused), windowMs)) return;
+    const fraction = this.at(slot, FRACTION) - this.#history.refundPart;
+    this.#state[row + LEVEL] = this.levelOf(slot) + this.#history.refundUnits - (fraction < 0 ? 1 : 0);
+    this.#state[row + FRACTION] = fraction < 0 ? fraction + windowMs : fraction;
+  }
+
+  /** Refills the bucket, and records its new headroom in the refund history. */
+  #advance(slot: Slot, nowMs: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const side = this.sides[slot];
+    if (side !== undefined) {
+      this.advanceSide(slot, side, nowMs);
+      return;
+    }
+    const elapsedMs = nowMs - (state[row + UPDATED_AT] as number);
+    state[row + UPDATED_AT] = nowMs;
+    const windowMs = state[row + WINDOW] as number;
+    if (windowMs === 0) return;
+    const missing = this.missingOf(slot);
+    if (!this.forgiven.isNone) this.#payForgiven(slot, elapsedMs, missing);
+    const refilled = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
+    // `refilled` may be rounded, but `wanted` is exact.
+    const wanted = missing * windowMs;
+    const open = this.#open[slot] as number;
+    if (refilled >= wanted && wanted <= EXACT_PRODUCT) {
+      state[row + LEVEL] = (state[row + LEVEL] as number) + missing;
+      state[row + FRACTION] = 0;
+      state[row + FRESH_MARK] = this.#nextMark;
+      state[row + OPEN_OLD] = open;
+      if (open !== 0) this.#history.clear(slot);
+      return;
+    }
+    if (refilled > EXACT_PRODUCT) this.#addLargeRefill(row, elapsedMs, missing);
+    else this.#addRefill(row, refilled);
+    if (open !== 0) this.#recordRise(slot, open);
+  }
+
+  /** Pays off forgiven usage with the refill that a full bucket cannot hold. */
+  #payForgiven(slot: Slot, elapsedMs: number, missing: number): void {
+    const refilled = BigInt(elapsedMs) * BigInt(this.at(slot, LIMIT)) + BigInt(this.at(slot, FRACTION));
+    const surplus = refilled - BigInt(missing) * BigInt(this.at(slot, WINDOW));
+    if (surplus > 0n) this.forgiven.pay(slot, surplus);
+  }
+
+  /** Brings a bucket that has a side to `nowMs`. */
+  advanceSide(slot: Slot, side: SideBucket, nowMs: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const before = this.rowOf(slot);
+    state[row + LEVEL] = side.advance(before, nowMs);
+    // The extra amounts of a budget end with its period.
+    state[row + CAPACITY] = before.limit;
+    state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
+    state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
+    state[row + OPEN_OLD] = this.#open[slot] as number;
+  }
+
+  #recordRise(slot: Slot, open: number): void {
+    const state = this.#state;
+    const row = slot << ROW_SHIFT;
+    const units = this.missingOf(slot);
+    const part = state[row + FRACTION] as number;
+    const fresh = open - (state[row + OPEN_OLD] as number);
+    if (fresh > 0) this.#history.add(slot, state[row + FRESH_MARK] as number, fresh);
+    this.#history.recordPeak(slot, units, part);
+    state[row + FRESH_MARK] = this.#nextMark;
+    state[row + OPEN_OLD] = open;
+  }
+
+  /** Adds a refill that leaves the bucket below its capacity. `refilled` is an exact numerator over the window. */
+  #addRefill(row: number, refilled: number): void {
+    const state = this.#state;
+    const windowMs = state[row + WINDOW] as number;
+    const gained = Math.floor(refilled / windowMs);
+    state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
+    state[row + FRACTION] = refilled - gained * windowMs;
+  }
+
+  /** Adds a refill that is too large for a double, in BigInt. It may fill the bucket. */
+  #addLargeRefill(row: number, elapsedMs: number, missing: number): void {
+    const state = this.#state;
+    const window = BigInt(state[row + WINDOW] as number);
+    const limit = BigInt(state[row + LIMIT] as number);
+    const refilled = BigInt(elapsedMs) * limit + BigInt(state[row + FRACTION] as number);
+    const isFull = refilled >= BigInt(missing) * window;
+    const gained = isFull ? missing : Number(refilled / window);
+    state[row + LEVEL] = (state[row + LEVEL] as number) + gained;
+    state[row + FRACTION] = isFull ? 0 : Number(refilled % window);
+  }
+
+  #grow(): void {
+    const larger = new Float64Array(2 * this.#state.length);
+    larger.set(this.#state);
+    this.#state = larger;
+    const slots = larger.length >> ROW_SHIFT;
+    const open = new Int32Array(slots);
+    open.set(this.#open);
+    this.#open = open;
+    const withheld = new Float64Array(slots);
+    withheld.set(this.withheld);
+    this.withheld = withheld;
+    this.#history.grow(slots);
+  }
+}
+
+/** The side of a new window log or session set. */
+function createWindow(kind: WindowKind, windowMs: number): WindowBucket {
+  switch (kind) {
+    case 'Log':
+      return new WindowLog(windowMs);
+    case 'Sessions':
+      return new SessionSet(windowMs);
   }
 }

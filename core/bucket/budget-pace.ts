@@ -5,6 +5,8 @@
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import type { BucketShape, Slot } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
+import { useOf } from './bucket-usage.ts';
+import { periodLeftMs, waitMsFor } from './bucket-waits.ts';
 
 /** A budget, and how much of it may be spent as soon as its period begins. Without that it has no pace. */
 type PacedRule = { readonly shape: BucketShape; readonly headStartPercent?: number | undefined };
@@ -25,7 +27,7 @@ export class BudgetPace {
     if (rule.headStartPercent === undefined || !this.#buckets.isBudget(slot)) return 0;
     const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(slot) - 1);
     // A clock that was set back, or a change of the time zone, leaves more than a period.
-    const leftMs = BigInt(Math.min(Number(lengthMs), this.#buckets.periodLeftMs(slot, nowMs)));
+    const leftMs = BigInt(Math.min(Number(lengthMs), periodLeftMs(this.#buckets, slot, nowMs)));
     const whole = 100n * lengthMs;
     return Math.max(0, Number((limit * (100n * leftMs - headStartPercent * lengthMs) + whole - 1n) / whole));
   }
@@ -43,11 +45,11 @@ export class BudgetPace {
     const spare = level - amount + (level < amount ? returnable : 0);
     if (spare >= 0 && spare < notDue) {
       const period = periodOf(rule, buckets.periodEndMs(slot) - 1);
-      return buckets.periodLeftMs(slot, nowMs) - leftMsAt(period, spare);
+      return periodLeftMs(buckets, slot, nowMs) - leftMsAt(period, spare);
     }
-    const resetMs = buckets.waitMs(slot, amount, nowMs);
+    const resetMs = waitMsFor(buckets, slot, amount, nowMs);
     if (resetMs === Number.POSITIVE_INFINITY) return resetMs;
-    const { used, mostAllowed, extras, wallMs } = buckets.useOf(slot, nowMs);
+    const { used, mostAllowed, extras, wallMs } = useOf(buckets, slot, nowMs);
     const { capacity } = rule.shape;
     // A period in which the debt leaves too little for the call is skipped.
     const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);

@@ -1,139 +1,126 @@
-// The budgets among the rows, and the wall clock that ends their periods. Invariants:
-// - Monotonic time never refills a budget. Only the wall clock and `restart` reset it.
+// The budgets in the table, and the wall clock that ends their periods. Within a period:
+//
+//   capacity = limit + extras
+//   level    = capacity - withheld - usage
+//
+// Usage includes open reservations. Only a drawn budget withholds units: see chunk-rows.ts.
+//
+// Example: a daily budget of 100 has used 30: level 70. A top-up of 50 makes the capacity 150 and the level 120. At
+// midnight the top-up expires, and both are 100 again.
+//
+// Invariants:
+// - Monotonic time never refills a budget. Only the wall clock and `restartBudget` reset it.
 // - The wall clock resets no budget before `nextResetWallMs`.
-// - The capacity of a budget is its limit plus the extra amounts of its running period.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
-import { BucketRows, FIELDS } from './bucket-rows.ts';
-import type { BucketShape, Slot } from './bucket-shape.ts';
+import type { Slot } from './bucket-shape.ts';
+import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { Budget } from './budget.ts';
+import { withholdUndrawn } from './chunk-rows.ts';
 import type { Extras } from './extras.ts';
 import type { IdleEnd } from './saved-use.ts';
-import { JUMP_MS, WallClock } from './wall-clock.ts';
+import { JUMP_MS } from './wall-clock.ts';
 
 const { LEVEL, UPDATED_AT, CAPACITY, FRESH_MARK } = FIELDS;
 
-/** The layer of `BucketTable` for budgets. */
-export abstract class BudgetRows extends BucketRows {
-  readonly #clock = new WallClock();
-  /** The end of a period visits only these, however many other buckets there are. */
-  protected readonly budgetSlots = new Set<Slot>();
-  #nextResetWallMs = Number.POSITIVE_INFINITY;
+/** Makes the row a budget whose period is the one at `nowMs`. Its level stays. */
+export function beginBudget(table: BucketTable, slot: Slot, calendar: Calendar, nowMs: number): void {
+  const budget = new Budget(calendar, table.clock, nowMs);
+  table.sides[slot] = budget;
+  table.budgetSlots.add(slot);
+  // Only the wall clock advances a budget, so a decision never leaves its loop for one.
+  table.put(slot, UPDATED_AT, Number.POSITIVE_INFINITY);
+  expectReset(table, budget);
+}
 
-  override allocate(shape: BucketShape, level: number, nowMs: number): Slot {
-    const slot = super.allocate(shape, level, nowMs);
-    if (shape.calendar !== undefined) this.beginBudget(slot, shape.calendar, nowMs);
-    return slot;
-  }
+/** Lowers `nextResetWallMs` to the end of this budget's period. Call it whenever that end changes. */
+export function expectReset(table: BucketTable, { endMs }: Budget): void {
+  table.nextResetWallMs = Math.min(table.nextResetWallMs, endMs);
+}
 
-  override release(slot: Slot): void {
-    super.release(slot);
-    this.budgetSlots.delete(slot);
+/**
+ * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
+ * `nowMs`. Returns the budgets that have kept their usage although their period has another end now.
+ */
+export function setWallClock(table: BucketTable, nowMs: number, wallMs: number): readonly Slot[] {
+  const isSetBack = wallMs < table.wallMs(nowMs) - JUMP_MS;
+  table.clock.set(nowMs, wallMs);
+  const moved: Slot[] = [];
+  if (wallMs < table.nextResetWallMs && !isSetBack) return moved;
+  table.nextResetWallMs = Number.POSITIVE_INFINITY;
+  for (const slot of table.budgetSlots) {
+    const budget = table.budgetOf(slot);
+    const { endMs } = budget;
+    if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) beginNextPeriod(table, slot, nowMs);
+    else if (budget.endMs !== endMs) moved.push(slot);
+    expectReset(table, budget);
   }
+  return moved;
+}
 
-  /**
-   * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
-   * `nowMs`. Returns the budgets that have kept their use although their period has another end now.
-   */
-  setWallClock(nowMs: number, wallMs: number): readonly Slot[] {
-    const isSetBack = wallMs < this.#clock.at(nowMs) - JUMP_MS;
-    this.#clock.set(nowMs, wallMs);
-    const moved: Slot[] = [];
-    if (wallMs < this.#nextResetWallMs && !isSetBack) return moved;
-    this.#nextResetWallMs = Number.POSITIVE_INFINITY;
-    for (const slot of this.budgetSlots) {
-      const budget = this.budgetOf(slot);
-      const { endMs } = budget;
-      if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) this.advanceSide(slot, budget, nowMs);
-      else if (budget.endMs !== endMs) moved.push(slot);
-      this.expectReset(budget);
-    }
-    return moved;
-  }
+function beginNextPeriod(table: BucketTable, slot: Slot, nowMs: number): void {
+  table.advanceSide(slot, table.budgetOf(slot), nowMs);
+  if (!table.drawn.has(slot)) return;
+  // The new period has begun with the whole limit.
+  table.withheld[slot] = 0;
+  withholdUndrawn(table, slot);
+}
 
-  /** No budget resets before this wall-clock time; Infinity without budgets. */
-  get nextResetWallMs(): number {
-    return this.#nextResetWallMs;
-  }
+/** Starts a budget from zero. Earlier reservations get no refund. Not for drawn budgets. */
+export function restartBudget(table: BucketTable, slot: Slot, nowMs: number): void {
+  setExtras(table, slot, undefined);
+  beginBudget(table, slot, table.budgetOf(slot).calendar, nowMs);
+  table.put(slot, LEVEL, table.capacityOf(slot));
+  table.forgetReserved(slot);
+}
 
-  /** The wall clock at a monotonic time, by the last `setWallClock`. */
-  wallMs(nowMs: number): number {
-    return this.#clock.at(nowMs);
-  }
+/** The extra amounts of a budget; undefined for other buckets. */
+export function extrasOf(table: BucketTable, slot: Slot): Extras | undefined {
+  return table.isBudget(slot) ? table.budgetOf(slot).extras : undefined;
+}
 
-  /** Starts a budget from zero. Earlier reservations get no refund. */
-  restart(slot: Slot, nowMs: number): void {
-    this.setExtras(slot, undefined);
-    this.beginBudget(slot, this.budgetOf(slot).calendar, nowMs);
-    this.put(slot, LEVEL, this.capacityOf(slot));
-    this.forgetReserved(slot);
-  }
+/** Enlarges a budget by these amounts until its period ends. Its usage stays. */
+export function setExtras(table: BucketTable, slot: Slot, extras: Extras | undefined): void {
+  const more = table.limitOf(slot) + (extras?.units ?? 0) - table.capacityOf(slot);
+  table.budgetOf(slot).extras = extras;
+  table.put(slot, CAPACITY, table.capacityOf(slot) + more);
+  table.chargeMore(slot, -more);
+  withholdUndrawn(table, slot);
+}
 
-  /** The extra amounts of a budget; undefined for other buckets. */
-  extrasOf(slot: Slot): Extras | undefined {
-    return this.isBudget(slot) ? this.budgetOf(slot).extras : undefined;
-  }
+/** When a budget resets for lack of calls: see `IdleBudgets`. */
+export function idleEndOf(table: BucketTable, slot: Slot): IdleEnd | undefined {
+  return table.budgetOf(slot).idleEnd;
+}
 
-  /** Enlarges a budget by these amounts until its period ends. Its use stays. */
-  setExtras(slot: Slot, extras: Extras | undefined): void {
-    const more = this.limitOf(slot) + (extras?.units ?? 0) - this.capacityOf(slot);
-    this.budgetOf(slot).extras = extras;
-    this.put(slot, CAPACITY, this.capacityOf(slot) + more);
-    this.chargeMore(slot, -more);
-  }
+/** Sets the value that {@link idleEndOf} returns. */
+export function setIdleEnd(table: BucketTable, slot: Slot, end: IdleEnd | undefined): void {
+  table.budgetOf(slot).idleEnd = end;
+}
 
-  /** When a budget resets for lack of calls: see `IdleBudgets`. */
-  idleEndOf(slot: Slot): IdleEnd | undefined {
-    return this.budgetOf(slot).idleEnd;
-  }
+/** The start of a budget's running period, by the wall clock. */
+export function periodStartMs(table: BucketTable, slot: Slot, nowMs: number): number {
+  return periodAt(table.budgetOf(slot).calendar, table.wallMs(nowMs)).startMs;
+}
 
-  setIdleEnd(slot: Slot, end: IdleEnd | undefined): void {
-    this.budgetOf(slot).idleEnd = end;
-  }
+/** True for a budget whose clock was set back in this period or the one before. */
+export function wasSetBack(table: BucketTable, slot: Slot): boolean {
+  return table.isBudget(slot) && table.budgetOf(slot).setBack !== undefined;
+}
 
-  /** The start of a budget's running period, by the wall clock. */
-  periodStartMs(slot: Slot, nowMs: number): number {
-    return periodAt(this.budgetOf(slot).calendar, this.#clock.at(nowMs)).startMs;
-  }
+/** See `Budget.isMoved`. */
+export function isPeriodMoved(table: BucketTable, slot: Slot): boolean {
+  return table.isBudget(slot) && table.budgetOf(slot).isMoved;
+}
 
-  /** True for a budget whose clock was set back in this period or the one before. */
-  wasSetBack(slot: Slot): boolean {
-    return this.isBudget(slot) && this.budgetOf(slot).setBack !== undefined;
-  }
+/** False if the bucket is a budget, and the period of this mark has ended. */
+export function isOfPeriod(table: BucketTable, slot: Slot, mark: number): boolean {
+  return !table.isBudget(slot) || mark >= table.at(slot, FRESH_MARK);
+}
 
-  /** See `Budget.isMoved`. */
-  isPeriodMoved(slot: Slot): boolean {
-    return this.isBudget(slot) && this.budgetOf(slot).isMoved;
-  }
-
-  /** False if the bucket is a budget, and the period of this mark has ended. */
-  isOfPeriod(slot: Slot, mark: number): boolean {
-    return !this.isBudget(slot) || mark >= this.at(slot, FRESH_MARK);
-  }
-
-  /** Charges a budget `amount` more for an open reservation, in the period of that reservation. */
-  chargeBudgetMore(slot: Slot, mark: number, amount: number): void {
-    const isRunning = mark >= this.at(slot, FRESH_MARK);
-    const change = isRunning ? -amount : this.budgetOf(slot).chargeMore(mark, amount);
-    this.put(slot, LEVEL, this.levelOf(slot) + change);
-  }
-
-  protected budgetOf(slot: Slot): Budget {
-    const side = this.sides[slot];
-    if (side instanceof Budget) return side;
-    throw new Error(`bucket ${slot} is no budget`);
-  }
-
-  protected beginBudget(slot: Slot, calendar: Calendar, nowMs: number): void {
-    const budget = new Budget(calendar, this.#clock, nowMs);
-    this.sides[slot] = budget;
-    this.budgetSlots.add(slot);
-    // Only the wall clock advances a budget, so a decision never leaves its loop for one.
-    this.put(slot, UPDATED_AT, Number.POSITIVE_INFINITY);
-    this.expectReset(budget);
-  }
-
-  protected expectReset({ endMs }: Budget): void {
-    this.#nextResetWallMs = Math.min(this.#nextResetWallMs, endMs);
-  }
+/** Charges a budget `amount` more for an open reservation, in the period of that reservation. */
+export function chargeBudgetMore(table: BucketTable, slot: Slot, mark: number, amount: number): void {
+  const isRunning = mark >= table.at(slot, FRESH_MARK);
+  const change = isRunning ? -amount : table.budgetOf(slot).chargeMore(mark, amount);
+  table.put(slot, LEVEL, table.levelOf(slot) + change);
 }

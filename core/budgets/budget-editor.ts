@@ -2,6 +2,7 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { extrasOf, periodStartMs, setExtras } from '../bucket/budget-rows.ts';
 import type { BucketName, DurableUse } from '../key/durable-use.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import type { Standings } from '../view/standing.ts';
@@ -45,10 +46,10 @@ export class BudgetEditor {
   change(action: BudgetAction, nowMs: number): BudgetResult {
     const slot = this.find(action.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
-    if (this.#tables.buckets.isDrawn(slot)) return { outcome: 'at-hub' };
+    if (this.#tables.buckets.drawn.has(slot)) return { outcome: 'at-hub' };
     const { result, extras } = changeExtras(this.#stateOf(slot, nowMs), action);
     if (extras === undefined) return result;
-    this.#tables.buckets.setExtras(slot, extras);
+    setExtras(this.#tables.buckets, slot, extras);
     this.#tables.durable?.touch([slot]);
     this.#tables.changed(slot, nowMs);
     return result;
@@ -79,9 +80,9 @@ export class BudgetEditor {
       held,
       leased,
       limit: buckets.limitOf(slot),
-      extras: buckets.extrasOf(slot),
+      extras: extrasOf(buckets, slot),
       spent: Math.max(0, taken - held - leased),
-      startMs: buckets.periodStartMs(slot, nowMs),
+      startMs: periodStartMs(buckets, slot, nowMs),
     };
   }
 }

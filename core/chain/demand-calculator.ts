@@ -4,7 +4,10 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { isSpending } from '../bucket/bucket-usage.ts';
+import { waitMsFor } from '../bucket/bucket-waits.ts';
 import { BudgetPace } from '../bucket/budget-pace.ts';
+import { isOfPeriod } from '../bucket/budget-rows.ts';
 import { type CallCost, KNOWN_LEARNED, PROMPT, TYPICAL, toAmount } from '../call/cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
@@ -69,7 +72,7 @@ export class DemandCalculator {
         : this.#missing(chain, cost, at, nowMs);
       const returnable = this.#returnable(chain, cost, at, nowMs);
       const awaited = this.#awaitedAmount(chain, cost, { at, amount }, nowMs);
-      const waitMs = this.#buckets.waitMs(slot, awaited, nowMs);
+      const waitMs = waitMsFor(this.#buckets, slot, awaited, nowMs);
       const demand = { at, slot, amount, missing, returnable, waitMs };
       const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
       shortages.push(isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand);
@@ -99,7 +102,7 @@ export class DemandCalculator {
   clampedAmount(chain: Chain, cost: CallCost, at: number): number {
     const slot = chain.slots[at] as number;
     // The hub may lease more than the cluster's own policy gives.
-    const drawn = this.#buckets.isDrawn(slot) ? this.#buckets.levelOf(slot) : 0;
+    const drawn = this.#buckets.drawn.has(slot) ? this.#buckets.levelOf(slot) : 0;
     const most = Math.max(this.#buckets.capacityOf(slot), drawn);
     return Math.min(cost[chain.chargeAt[at] as number] as number, most);
   }
@@ -118,7 +121,7 @@ export class DemandCalculator {
 
   /** Units that open calls may refund to a bucket, including calls of other processes. */
   returnableOf(slot: Slot): number {
-    return this.#returnableHere(slot) + this.#buckets.heldElsewhere(slot);
+    return this.#returnableHere(slot) + (this.#buckets.heldElsewhere.get(slot) ?? 0);
   }
 
   /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
@@ -185,7 +188,9 @@ export class DemandCalculator {
   /** True if no open call holds units of this budget or token bucket. */
   #hasNoOpenCall(slot: Slot): boolean {
     const buckets = this.#buckets;
-    return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
+    return buckets.isBudget(slot)
+      ? !isSpending(buckets, slot)
+      : buckets.isEven(slot) && !buckets.isOpen(slot);
   }
 
   /** See `Demand.returnable`. */
@@ -215,7 +220,7 @@ export class DemandCalculator {
     let sum = 0;
     reservations.forEachAt(slot, (row, at) => {
       const charged = reservations.chargedAt(row, at);
-      if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(row))) return;
+      if (charged === NOT_CHARGED || !isOfPeriod(this.#buckets, slot, reservations.markOf(row))) return;
       if (reservations.chainOf(row).sums.includes(at)) return;
       const unit = reservations.chainOf(row).unitAt[at] as number;
       const held = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);

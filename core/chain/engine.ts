@@ -5,6 +5,8 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { chargeBudgetMore } from '../bucket/budget-rows.ts';
+import { withhold } from '../bucket/lease-rows.ts';
 import { type CallCost, FIRST_SUM, toAmount } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
@@ -240,7 +242,7 @@ export class Engine {
     const more = used - amount - added;
     if (more <= 0) return;
     if (this.#buckets.isBudget(slot)) {
-      this.#buckets.chargeBudgetMore(slot, reservations.markOf(row), more);
+      chargeBudgetMore(this.#buckets, slot, reservations.markOf(row), more);
       reservations.raise(row, at, more);
       return;
     }
@@ -285,7 +287,7 @@ export class Engine {
     const { slots } = this.#reservations.chainOf(row);
     for (let i = 0; i < slots.length; i++) {
       const amount = this.#reservations.chargedAt(row, i);
-      if (amount !== NOT_CHARGED) this.#buckets.withhold(slots[i] as number, sign * amount, nowMs);
+      if (amount !== NOT_CHARGED) withhold(this.#buckets, slots[i] as number, sign * amount, nowMs);
     }
   }
 

@@ -3,8 +3,11 @@
 // The reset time is saved with a margin, like the use itself. Most calls then need no write, and a restart never makes
 // the reset earlier.
 
+import { isForgettable } from '../bucket/bucket-lifecycle.ts';
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { isSpending } from '../bucket/bucket-usage.ts';
+import { idleEndOf, restartBudget, setIdleEnd } from '../bucket/budget-rows.ts';
 import type { IdleEnd } from '../bucket/saved-use.ts';
 import { isMap } from '../common/plain-value.ts';
 import type { DurableUse } from '../key/durable-use.ts';
@@ -67,11 +70,11 @@ export class IdleBudgets {
   /** Resets the bucket if its idle time is over. Editing `resetAfterIdle` restarts the idle time. */
   sweep(slot: Slot, { idleMs }: LimitRule, nowMs: number): void {
     if (!this.#buckets.isBudget(slot)) return;
-    const end = this.#buckets.idleEndOf(slot);
+    const end = idleEndOf(this.#buckets, slot);
     if (idleMs === undefined) {
       if (end !== undefined) this.#set(slot, undefined);
     } else if (this.#isOver(slot, idleMs, nowMs)) this.#restart(slot, nowMs);
-    else if (this.#isBusy(slot) || (end?.afterMs !== idleMs && !this.#buckets.isForgettable(slot, nowMs)))
+    else if (this.#isBusy(slot) || (end?.afterMs !== idleMs && !isForgettable(this.#buckets, slot, nowMs)))
       this.#keep(slot, idleMs, nowMs);
     else if (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs)))
       this.#keep(slot, idleMs, nowMs);
@@ -83,7 +86,7 @@ export class IdleBudgets {
   }
 
   #isOver(slot: Slot, idleMs: number, nowMs: number): boolean {
-    const end = this.#buckets.idleEndOf(slot);
+    const end = idleEndOf(this.#buckets, slot);
     const wallMs = this.#buckets.wallMs(nowMs);
     if (end?.afterMs !== idleMs || wallMs < end.atMs) return false;
     // The clock is back where it was before it was set back, so the key has not been idle.
@@ -94,11 +97,11 @@ export class IdleBudgets {
   }
 
   #isBusy(slot: Slot): boolean {
-    return this.#buckets.isOpen(slot) || this.#buckets.isSpending(slot) || this.#isInUse(slot);
+    return this.#buckets.isOpen(slot) || isSpending(this.#buckets, slot) || this.#isInUse(slot);
   }
 
   #keep(slot: Slot, afterMs: number, nowMs: number): void {
-    const end = this.#buckets.idleEndOf(slot);
+    const end = idleEndOf(this.#buckets, slot);
     const wallMs = this.#buckets.wallMs(nowMs);
     const leastMs = wallMs + afterMs;
     const isSetBack = end?.afterMs === afterMs && isTooLate(end, wallMs);
@@ -109,12 +112,12 @@ export class IdleBudgets {
   }
 
   #set(slot: Slot, end: IdleEnd | undefined): void {
-    this.#buckets.setIdleEnd(slot, end);
+    setIdleEnd(this.#buckets, slot, end);
     this.#durable?.touch([slot]);
   }
 
   #restart(slot: Slot, nowMs: number): void {
-    this.#buckets.restart(slot, nowMs);
+    restartBudget(this.#buckets, slot, nowMs);
     this.#durable?.touch([slot]);
   }
 }

@@ -4,6 +4,7 @@
 // counted the call, and charges nothing for a session that is already active.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { takeOver } from '../bucket/lease-rows.ts';
 import type { Call } from '../call/call.ts';
 import { type Chain, chainUncounted, chainWithout } from '../chain/chain.ts';
 import type { ChainCache } from '../chain/chain-cache.ts';
@@ -72,7 +73,7 @@ export class ChainSelector {
       const rule = rules[at] as LimitRule;
       const slot = slots[at] as number;
       if (known?.alone?.has(rule.id)) {
-        this.#buckets.takeOver(slot);
+        takeOver(this.#buckets, slot);
         this.#shared?.takeOver(slot, nowMs);
         return false;
       }

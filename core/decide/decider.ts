@@ -7,6 +7,8 @@
 // 4. Otherwise hold the call, or deny it with a retry time (admission-queue.ts).
 
 import { BucketTable } from '../bucket/bucket-table.ts';
+import { setWallClock } from '../bucket/budget-rows.ts';
+import { mirrorLevel } from '../bucket/lease-rows.ts';
 import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
@@ -373,7 +375,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const changed = this.#clock.changeAt(wallMs);
     if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
-    const moved = this.#buckets.setWallClock(nowMs, wallMs);
+    const moved = setWallClock(this.#buckets, nowMs, wallMs);
     this.durable?.touch(moved);
     if (isNewPeriod || moved.length > 0) this.#queue.tryAll(nowMs);
   }
@@ -454,7 +456,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       const level = remaining.get((rules[at] as LimitRule).id);
       const slot = slots[at] as number;
       if (level === undefined) continue;
-      if (!this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
+      if (!this.#buckets.shares.has(slot)) mirrorLevel(this.#buckets, slot, level, nowMs);
       // Unlike the share of a rate, leased slots get no answer with each grant.
       else if (this.#buckets.isGauge(slot))
         this.standings.setElsewhere(slot, level - this.#buckets.levelOf(slot));

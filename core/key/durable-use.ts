@@ -6,6 +6,9 @@
 
 import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { isStale, resumeUsage, usedSince, useElsewhere, useOf } from '../bucket/bucket-usage.ts';
+import { extrasOf, restartBudget, wasSetBack } from '../bucket/budget-rows.ts';
+import { shapeOf } from '../bucket/lease-rows.ts';
 import type { SavedUse } from '../bucket/saved-use.ts';
 
 /** Names a bucket of a rule: a key's own bucket, an overflow bucket, or the last resort when those have run out too. */
@@ -114,7 +117,7 @@ export class DurableUse {
   track(slot: Slot, name: BucketName, saved: SavedUse | undefined): void {
     this.#names.set(slot, name);
     const isShared = this.#sharing !== undefined;
-    if (isShared ? !this.#buckets.isBudget(slot) : !isDurable(this.#buckets.shapeOf(slot))) return;
+    if (isShared ? !this.#buckets.isBudget(slot) : !isDurable(shapeOf(this.#buckets, slot))) return;
     this.#tracked.set(slot, { name, saved, held: undefined });
     if (saved === undefined || this.#isMoved(slot, saved)) this.#touched.add(slot);
     if (!isShared) return;
@@ -200,14 +203,16 @@ export class DurableUse {
 
   /** True if this budget's extra amounts differ from the saved ones. */
   hasUnsavedExtras(slot: Slot): boolean {
-    const extras = this.#buckets.extrasOf(slot);
+    const extras = extrasOf(this.#buckets, slot);
     return extras !== undefined && extras !== this.#tracked.get(slot)?.saved?.extras;
   }
 
   /** True if this budget's chunk, or its accounts of chunks, differ from the saved ones. */
   hasUnsavedChunks(slot: Slot): boolean {
     const saved = this.#tracked.get(slot)?.saved;
-    return saved?.chunk !== this.#buckets.chunkAt(slot) || saved?.accounts !== this.#buckets.accountsAt(slot);
+    return (
+      saved?.chunk !== this.#buckets.chunks.get(slot) || saved?.accounts !== this.#buckets.accounts.get(slot)
+    );
   }
 
   /** The name of a bucket that exists. */
@@ -244,7 +249,7 @@ export class DurableUse {
   /** The use of the buckets that are not saved, because they refill quickly. */
   exactOfFast(nowMs: number): UseRecord[] {
     const fast = [...this.#names].filter(
-      ([slot]) => !this.#tracked.has(slot) && !isRemembered(this.#buckets.shapeOf(slot)),
+      ([slot]) => !this.#tracked.has(slot) && !isRemembered(shapeOf(this.#buckets, slot)),
     );
     return fast
       .map(([slot, name]) => ({ ...name, ...this.#use(slot, nowMs) }))
@@ -271,16 +276,16 @@ export class DurableUse {
     const isNew = this.#unknown.delete(slot);
     const isReset = tracked.held !== undefined && !hasOwn;
     if (isReset) {
-      this.#buckets.restart(slot, nowMs);
+      restartBudget(this.#buckets, slot, nowMs);
       tracked.saved = undefined;
       tracked.held = undefined;
     }
     // A call that was charged before the saved use was loaded may still be refunded.
     if (saved !== undefined && (isReset || (isNew && !this.#buckets.isOpen(slot)))) {
-      this.#buckets.resume(slot, saved, nowMs);
+      resumeUsage(this.#buckets, slot, saved, nowMs);
       tracked.saved = saved;
     }
-    const isOther = this.#buckets.useElsewhere(slot, { before: tracked.saved, saved, held }, nowMs);
+    const isOther = useElsewhere(this.#buckets, slot, { before: tracked.saved, saved, held }, nowMs);
     tracked.saved = saved;
     if (saved !== undefined && this.#isMoved(slot, saved)) this.#touched.add(slot);
     return isOther || isReset || isNew;
@@ -293,19 +298,19 @@ export class DurableUse {
     if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
       return true;
     if (this.#sharing !== undefined) {
-      const savedNow = saved === undefined ? 0 : this.#buckets.usedSince(slot, saved, nowMs);
+      const savedNow = saved === undefined ? 0 : usedSince(this.#buckets, slot, saved, nowMs);
       return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
     }
-    if (saved === undefined || this.#buckets.isStale(slot, saved, nowMs)) return used > 0;
-    const savedNow = this.#buckets.usedSince(slot, saved, nowMs);
+    if (saved === undefined || isStale(this.#buckets, slot, saved, nowMs)) return used > 0;
+    const savedNow = usedSince(this.#buckets, slot, saved, nowMs);
     return used > savedNow || savedNow - used > this.#mostAhead(slot);
   }
 
   /** A cluster may lose only a part of what it has drawn and not used. The hub writes each lease anyway. */
   #mostAhead(slot: Slot): number {
     const buckets = this.#buckets;
-    if (buckets.accountsAt(slot) !== undefined) return 0;
-    return chunkOf(buckets.isDrawn(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot));
+    if (buckets.accounts.get(slot) !== undefined) return 0;
+    return chunkOf(buckets.drawn.has(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot));
   }
 
   /**
@@ -313,7 +318,7 @@ export class DurableUse {
    * without a call: each later process would move the end to its own period, and the budget would never reset.
    */
   #isMoved(slot: Slot, saved: SavedUse): boolean {
-    return this.#buckets.wasSetBack(slot) && saved.periodEndMs !== this.#buckets.periodEndMs(slot);
+    return wasSetBack(this.#buckets, slot) && saved.periodEndMs !== this.#buckets.periodEndMs(slot);
   }
 
   /** The use with half a chunk ahead, so that neither the next charge nor the next refund needs a write. */
@@ -329,6 +334,6 @@ export class DurableUse {
 
   #use(slot: Slot, nowMs: number): SavedUse {
     this.#buckets.refill(slot, nowMs);
-    return this.#buckets.useOf(slot, nowMs);
+    return useOf(this.#buckets, slot, nowMs);
   }
 }

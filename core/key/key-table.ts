@@ -5,8 +5,10 @@
 // - Verified and unverified keys (key.ts) have separate pools, so a flood of one kind does not affect the other.
 // - A bucket has the amount of its key (overrides.ts). An overflow bucket has the lowest amount above 0.
 
+import { allocateBucket, isForgettable, reshapeBucket } from '../bucket/bucket-lifecycle.ts';
 import { type BucketShape, isSameShape, type Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { resumeUsage, usedSince, useOf } from '../bucket/bucket-usage.ts';
 import { regained, type SavedUse } from '../bucket/saved-use.ts';
 import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -289,7 +291,12 @@ export class KeyTable {
       level = Math.min(level, this.#buckets.levelOf(slot) + more);
     }
     const refillsFromMs = isRemembered(shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
-    const slot = this.#buckets.allocate(shape, Math.min(level, this.#mostOf(shape, nowMs)), refillsFromMs);
+    const slot = allocateBucket(
+      this.#buckets,
+      shape,
+      Math.min(level, this.#mostOf(shape, nowMs)),
+      refillsFromMs,
+    );
     // The level of a shared limit comes from its owner.
     if (shape.windowMs === 0 && !rule.shared) this.#withheld.add(slot, from);
     return slot;
@@ -324,8 +331,8 @@ export class KeyTable {
     for (const { use, saved } of this.#earlier.get(rule.id) ?? []) {
       const address = fromBucketName(use);
       const shape = ruleAtAddress(rule, address).shape;
-      const slot = this.#buckets.allocate(shape, shape.capacity, nowMs);
-      this.#buckets.resume(slot, use, nowMs);
+      const slot = allocateBucket(this.#buckets, shape, shape.capacity, nowMs);
+      resumeUsage(this.#buckets, slot, use, nowMs);
       this.#put(keys, slot, address, saved);
     }
     this.#earlier.delete(rule.id);
@@ -353,9 +360,9 @@ export class KeyTable {
     for (const trust of TRUSTS)
       for (const [address, from] of replaced.pools[trust].addresses()) {
         // The owner passes on the use of a shared bucket.
-        if (buckets.isShare(from) || buckets.isForgettable(from, nowMs)) continue;
+        if (buckets.shares.has(from) || isForgettable(buckets, from, nowMs)) continue;
         buckets.refill(from, nowMs);
-        const slot = this.#inherit(keys, address, buckets.useOf(from, nowMs), nowMs);
+        const slot = this.#inherit(keys, address, useOf(buckets, from, nowMs), nowMs);
         buckets.sessionsOf(slot)?.adopt(buckets.sessionsOf(from));
       }
   }
@@ -365,11 +372,11 @@ export class KeyTable {
     const buckets = this.#buckets;
     const shape = ruleAtAddress(keys.rule, address).shape;
     const known = keys.pools[address.trust].find(address);
-    const slot = known ?? buckets.allocate(shape, shape.capacity, nowMs);
+    const slot = known ?? allocateBucket(buckets, shape, shape.capacity, nowMs);
     if (known === undefined) this.#put(keys, slot, address);
-    if (buckets.isShare(slot)) return slot;
+    if (buckets.shares.has(slot)) return slot;
     buckets.refill(slot, nowMs);
-    const level = shape.capacity - buckets.usedSince(slot, fitUse(use, shape.capacity), nowMs);
+    const level = shape.capacity - usedSince(buckets, slot, fitUse(use, shape.capacity), nowMs);
     buckets.chargeMore(slot, Math.max(0, buckets.levelOf(slot) - level));
     this.#use.reshaped(slot);
     return slot;
@@ -398,7 +405,7 @@ export class KeyTable {
         this.#setOverride(slot, overrideAt(rule, address));
         const { shape } = this.ruleAt(rule, slot);
         if (isSameShape(old.shape, shape)) continue;
-        this.#buckets.reshape(slot, shape, nowMs);
+        reshapeBucket(this.#buckets, slot, shape, nowMs);
         this.#use.reshaped(slot);
       }
   }
@@ -410,7 +417,7 @@ export class KeyTable {
 
   #forget(slot: Slot, rule: LimitRule, nowMs: number): boolean {
     this.#use.swept?.(slot, rule, nowMs);
-    if (this.#use.isPinned(slot) || !this.#buckets.isForgettable(slot, nowMs)) return false;
+    if (this.#use.isPinned(slot) || !isForgettable(this.#buckets, slot, nowMs)) return false;
     this.#use.forget(slot);
     this.#overflowSlots.delete(slot);
     this.#overrides.delete(slot);

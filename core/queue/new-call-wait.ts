@@ -3,6 +3,7 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { emptyAtMs, refillMsFor, roomOf } from '../bucket/bucket-waits.ts';
 import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import type { HoldQueue } from './hold-queue.ts';
@@ -97,9 +98,9 @@ export class NewCallWait {
       amount,
       leastMs,
       earliestMs,
-      emptyAtMs: this.#buckets.emptyAtMs(slot, nowMs) + this.#heldMs(slot),
-      msPerUnit: this.#buckets.refillMs(slot, 1),
-      capacityMs: this.#buckets.refillMs(slot, capacity),
+      emptyAtMs: emptyAtMs(this.#buckets, slot, nowMs) + this.#heldMs(slot),
+      msPerUnit: refillMsFor(this.#buckets, slot, 1),
+      capacityMs: refillMsFor(this.#buckets, slot, capacity),
     });
   }
 
@@ -108,16 +109,16 @@ export class NewCallWait {
    * is full before then does not refill meanwhile.
    */
   #heldMs(slot: Slot): number {
-    const refillMs = this.#buckets.refillMs(slot, this.#holds.heldAmount(slot));
+    const refillMs = refillMsFor(this.#buckets, slot, this.#holds.heldAmount(slot));
     const spare = this.#buckets.capacityOf(slot) - this.#holds.largestAmount(slot);
-    const isFullEarly = this.#buckets.refillMs(slot, spare) < 1;
-    const isRefilledInWholeMs = Number.isInteger(this.#buckets.refillMs(slot, 1));
+    const isFullEarly = refillMsFor(this.#buckets, slot, spare) < 1;
+    const isRefilledInWholeMs = Number.isInteger(refillMsFor(this.#buckets, slot, 1));
     return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
   }
 
   /** For a bucket with a side table: its free capacity behind the fraction `share` of the held calls. */
   #roomOf(slot: Slot, share: number): WindowRoom | undefined {
-    const room = this.#buckets.roomOf(slot);
+    const room = roomOf(this.#buckets, slot);
     return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(slot)));
   }
 

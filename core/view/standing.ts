@@ -2,6 +2,7 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { WaitCauses } from '../denial/denial.ts';
 import { ESTIMATED_UNITS } from '../denial/violation.ts';
@@ -93,7 +94,7 @@ export class Standings {
 
   /** Those units; 0 for other buckets. Until the hub has told them, all that this cluster has not drawn. */
   outsideOf(slot: Slot): number {
-    if (!this.#buckets.isDrawn(slot)) return 0;
+    if (!this.#buckets.drawn.has(slot)) return 0;
     return this.#outside.get(slot) ?? Math.max(0, this.#buckets.undrawnOf(slot));
   }
 
@@ -204,7 +205,7 @@ export class Standings {
    */
   spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
     const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
-    const isLeased = this.#buckets.isShare(slot);
+    const isLeased = this.#buckets.shares.has(slot);
     // A level from the owner is not copied into a bucket with open calls.
     const isKnown = isLeased
       ? this.#elsewhere.get(slot) !== 'unknown'
@@ -257,13 +258,13 @@ export class Standings {
 
   #resetMs(rule: LimitRule, slot: Slot, nowMs: number): number {
     if (this.#buckets.isGauge(slot)) return 0;
-    if (!this.#elsewhere.has(slot)) return this.#buckets.waitMs(slot, this.#buckets.limitOf(slot), nowMs);
+    if (!this.#elsewhere.has(slot)) return waitMsFor(this.#buckets, slot, this.#buckets.limitOf(slot), nowMs);
     const { capacity, limit, windowMs, calendar } = rule.shape;
     const used = capacity - this.#leftOf(rule, slot);
     if (used <= 0) return 0;
     return calendar === undefined
       ? Math.ceil((used * windowMs) / limit)
-      : this.#buckets.periodLeftMs(slot, nowMs);
+      : periodLeftMs(this.#buckets, slot, nowMs);
   }
 }
 

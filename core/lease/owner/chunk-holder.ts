@@ -82,7 +82,7 @@ export class ChunkHolder {
     if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
     this.#nextCheckMs = nowMs + CHECK_MS;
-    for (const slot of buckets.chunkSlots) this.#chunkAt(slot, nowMs);
+    for (const slot of buckets.chunks.keys()) this.#chunkAt(slot, nowMs);
     for (const rule of this.#rules.values()) this.#openForDebts(rule, nowMs);
     for (const chunk of this.#chunks.values()) this.#check(chunk, nowMs);
     for (const record of this.#records)

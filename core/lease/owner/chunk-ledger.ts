@@ -8,7 +8,10 @@
 // a unit: time and `spent` only decide who gets the free ones.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
+import { periodLeftMs } from '../../bucket/bucket-waits.ts';
 import type { ChunkAccount } from '../../bucket/chunk.ts';
+import { setAccounts } from '../../bucket/chunk-rows.ts';
+import { shapeOf } from '../../bucket/lease-rows.ts';
 import { periodAt } from '../../common/calendar.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitTables } from '../../decide/shared-buckets.ts';
@@ -136,7 +139,7 @@ export class ChunkLedger {
       return { answer: { ...nothing, refusal: slot } };
     }
     if (!this.#isRunning(slot, report)) {
-      const relistMs = nowMs + Math.min(RELIST_MS, this.#tables.buckets.periodLeftMs(slot, nowMs));
+      const relistMs = nowMs + Math.min(RELIST_MS, periodLeftMs(this.#tables.buckets, slot, nowMs));
       this.#awaited.refused(
         cluster,
         hasUnits || this.#isAhead(slot, report) ? name.ruleId : undefined,
@@ -162,7 +165,7 @@ export class ChunkLedger {
   /** A cluster whose clock is ahead has closed the running period, so even zeros do not show that it spent nothing. */
   #isAhead(slot: Slot, { periodEndMs }: ChunkReport): boolean {
     const { buckets } = this.#tables;
-    const { calendar } = buckets.shapeOf(slot);
+    const { calendar } = shapeOf(buckets, slot);
     return calendar !== undefined && periodEndMs === periodAt(calendar, buckets.periodEndMs(slot)).endMs;
   }
 
@@ -210,7 +213,7 @@ export class ChunkLedger {
     const charged = Math.min(sum(before, chargeOf), buckets.capacityOf(slot) - buckets.levelOf(slot));
     const more = sum(after, chargeOf) - charged;
     buckets.chargeMore(slot, more);
-    buckets.setAccounts(slot, after.length > 0 ? after : undefined);
+    setAccounts(buckets, slot, after.length > 0 ? after : undefined);
     if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
   }
 
@@ -271,7 +274,7 @@ export class ChunkLedger {
   }
 
   #accountsAt(slot: Slot): readonly ChunkAccount[] {
-    return this.#tables.buckets.accountsAt(slot) ?? [];
+    return this.#tables.buckets.accounts.get(slot) ?? [];
   }
 
   #silentMs(cluster: string, nowMs: number): number {

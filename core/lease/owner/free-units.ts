@@ -4,6 +4,8 @@
 //   and it is charged what it reports.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
+import { isPeriodMoved } from '../../bucket/budget-rows.ts';
+import { giveBack, roundDown, setLeased } from '../../bucket/lease-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
@@ -86,7 +88,9 @@ export class FreeUnits {
   /** The bound of all shares together. Shares outlast their period, and the hub sets only this much aside for them. */
   get mostLeased(): number {
     const { buckets } = this.#tables;
-    return buckets.isDrawn(this.slot) ? (buckets.chunkAt(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
+    return buckets.drawn.has(this.slot)
+      ? (buckets.chunks.get(this.slot)?.most ?? 0)
+      : Number.POSITIVE_INFINITY;
   }
 
   /** The end of a budget's period by the wall clock; 0 for other limits. */
@@ -96,7 +100,7 @@ export class FreeUnits {
 
   /** True if the last change of `periodEndMs` was no reset. */
   get isPeriodMoved(): boolean {
-    return this.#tables.buckets.isPeriodMoved(this.slot);
+    return isPeriodMoved(this.#tables.buckets, this.slot);
   }
 
   /** Are units spent or leased that must be saved before a sidecar is notified? */
@@ -120,9 +124,9 @@ export class FreeUnits {
     this.#tables.touch(this.slot);
   }
 
-  /** See `LeaseRows.roundDown`. */
+  /** See `roundDown` in lease-rows.ts. */
   roundDown(): void {
-    this.#tables.buckets.roundDown(this.slot);
+    roundDown(this.#tables.buckets, this.slot);
   }
 
   /** Sets what is outside the bucket from now on. Adds `returned` units back, as far as they fit. */
@@ -130,7 +134,7 @@ export class FreeUnits {
     const { buckets, standings, touch } = this.#tables;
     // Shares of a budget are already charged to it, and sidecars do not refill them.
     if (!this.#limit.isBudget) this.#setAside(elsewhere, returned, nowMs);
-    else if (returned > 0) buckets.giveBack(this.slot, returned);
+    else if (returned > 0) giveBack(buckets, this.slot, returned);
     if (returned > 0) touch(this.slot);
     standings.setElsewhere(this.slot, elsewhere.leased + this.#aside);
   }
@@ -150,8 +154,8 @@ export class FreeUnits {
     const refilled = Math.floor(mayHave);
     const back = this.#takeAside(nowMs) - (mayHave - refilled);
     const whole = Math.max(0, Math.floor(back + ROUNDING));
-    buckets.setLeased(this.slot, { ...own, held, aside: 0 });
-    buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - missing.surplus));
+    setLeased(buckets, this.slot, { ...own, held, aside: 0 });
+    giveBack(buckets, this.slot, returned + whole + Math.max(0, this.#surplus - missing.surplus));
     buckets.chargeMore(this.slot, Math.max(0, missing.surplus - this.#surplus));
     // This remainder, that of the units set aside, and the bucket's own must fit into the bucket together.
     const isFull = this.room <= (own.limit > 0 ? 1 : 0);
@@ -169,7 +173,7 @@ export class FreeUnits {
     const mostSaved =
       allowance < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - allowance)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);
-    buckets.setLeased(this.slot, { ...own, held: held + refilled + missing.held, aside });
+    setLeased(buckets, this.slot, { ...own, held: held + refilled + missing.held, aside });
   }
 
   /** Units that have refilled by now outside the bucket. */

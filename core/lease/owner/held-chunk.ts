@@ -5,6 +5,7 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Chunk } from '../../bucket/chunk.ts';
+import { setChunk } from '../../bucket/chunk-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 import type { ChunkAnswer, ChunkReport } from '../protocol/chunk-messages.ts';
@@ -55,7 +56,7 @@ export class HeldChunk {
     const { buckets, standings } = this.#context.tables;
     const periodEndMs = buckets.periodEndMs(this.slot);
     const spent = this.#used - this.#shares;
-    const last = buckets.chunkAt(this.slot);
+    const last = buckets.chunks.get(this.slot);
     if (this.#isDrawn && last?.periodEndMs !== periodEndMs) {
       // After a jump back, the same period may come again.
       const holder =
@@ -162,7 +163,7 @@ export class HeldChunk {
   }
 
   get #chunk(): Chunk {
-    return this.#context.tables.buckets.chunkAt(this.slot) as Chunk; // `follow` has opened it.
+    return this.#context.tables.buckets.chunks.get(this.slot) as Chunk; // `follow` has opened it.
   }
 
   /** False once the rule is removed, or no longer spans clusters. */
@@ -212,7 +213,7 @@ export class HeldChunk {
   }
 
   #set(chunk: Chunk | undefined): void {
-    this.#context.tables.buckets.setChunk(this.slot, chunk);
+    setChunk(this.#context.tables.buckets, this.slot, chunk);
     this.#context.tables.touch(this.slot);
     this.#knownLevel = undefined;
   }

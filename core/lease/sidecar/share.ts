@@ -8,6 +8,7 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
+import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Standings } from '../../view/standing.ts';
@@ -285,7 +286,7 @@ export class Share {
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
-    this.#context.buckets.endShare(this.name.slot, this.#rule.shape);
+    endShare(this.#context.buckets, this.name.slot, this.#rule.shape);
     this.#context.standings.setElsewhere(this.name.slot, undefined);
     return report;
   }
@@ -452,14 +453,14 @@ export class Share {
   #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
-    buckets.setShare(this.name.slot, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
+    setShare(buckets, this.name.slot, { milliPerS: 1e6 * fraction * this.#limit.perMs, burst }, fromMs);
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 
   /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
     const milliPerS = 1e6 * (this.#allowance || 1) * this.#limit.perMs;
-    this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
+    expectUnits(this.#context.buckets, this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
   }
 
   #add(units: number): void {

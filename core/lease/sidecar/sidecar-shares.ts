@@ -76,7 +76,7 @@ export class SidecarShares implements SharedBuckets {
 
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T {
     const { buckets, standings } = this.#tables;
-    const shares = [...slots].filter((slot) => buckets.isShare(slot));
+    const shares = [...slots].filter((slot) => buckets.shares.has(slot));
     for (const slot of shares) buckets.chargeMore(slot, -standings.elsewhereOf(slot));
     const seen = look();
     for (const slot of shares) buckets.chargeMore(slot, standings.elsewhereOf(slot));

@@ -4,6 +4,7 @@
 // - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
+import { endShare, setSlotShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import {
   type BucketOfCall,
@@ -54,7 +55,7 @@ export class SlotShare {
     this.calledAtMs = nowMs;
     context.slotShares.set(name.slot, this);
     context.standings.setElsewhere(name.slot, context.buckets.levelOf(name.slot));
-    context.buckets.setSlotShare(name.slot, rule.shape.capacity);
+    setSlotShare(context.buckets, name.slot, rule.shape.capacity);
     this.#hurry();
   }
 
@@ -96,7 +97,7 @@ export class SlotShare {
   reshape(rule: LimitRule): void {
     if (rule.shape.capacity < this.#rule.shape.capacity) this.recall();
     this.#rule = rule;
-    this.#context.buckets.setSlotShare(this.name.slot, rule.shape.capacity);
+    setSlotShare(this.#context.buckets, this.name.slot, rule.shape.capacity);
   }
 
   /** Switches to a new owner or session. `reportRunning` is set if that owner leases no slots. */
@@ -149,7 +150,7 @@ export class SlotShare {
     const { slot } = this.name;
     const running = buckets.isOpen(slot) ? this.running : 0;
     for (const end of this.#requests.splice(0)) end();
-    buckets.endShare(slot, this.#rule.shape);
+    endShare(buckets, slot, this.#rule.shape);
     buckets.chargeMore(slot, buckets.levelOf(slot) - (this.#rule.shape.capacity - running));
     standings.setElsewhere(slot, undefined);
     this.#context.slotShares.delete(slot);

@@ -1,7 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
+import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
 import { chargeMarked } from './marked-charge.ts';
 import { ReferenceBucket, type ReferenceCall } from './reference-bucket.ts';
 
@@ -71,7 +73,7 @@ class Pair {
 
   constructor(shape: BucketShape) {
     this.#shape = shape;
-    this.slot = this.table.allocate(shape, shape.capacity, 0);
+    this.slot = allocateBucket(this.table, shape, shape.capacity, 0);
     this.reference = new ReferenceBucket(shape, shape.capacity, 0);
   }
 
@@ -126,7 +128,7 @@ class Pair {
       limit: Math.min(1e15, share(limit, limitPermille) + 1),
       windowMs,
     };
-    this.table.reshape(this.slot, this.#shape, this.nowMs);
+    reshapeBucket(this.table, this.slot, this.#shape, this.nowMs);
     this.reference.reshape(this.#shape, this.nowMs);
   }
 }
@@ -156,9 +158,9 @@ describe('a token bucket', () => {
     { name: 'that was in debt stays in as much', used: 1_003, level: -3, later: 2 },
   ])('$name when its limit is lowered', ({ used, level, later }) => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
+    const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     table.chargeMore(slot, used);
-    table.reshape(slot, { capacity: 10, limit: 10, windowMs: 1_000 }, 0);
+    reshapeBucket(table, slot, { capacity: 10, limit: 10, windowMs: 1_000 }, 0);
     expect(table.levelOf(slot)).toBe(level);
     table.refill(slot, 500);
     expect(table.levelOf(slot)).toBe(later);
@@ -166,9 +168,9 @@ describe('a token bucket', () => {
 
   it('takes nothing back that was reserved before its limit was lowered below what is used', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
+    const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     const before = chargeMarked(table, slot, 1_000);
-    table.reshape(slot, { capacity: 10, limit: 10, windowMs: 1_000 }, 0);
+    reshapeBucket(table, slot, { capacity: 10, limit: 10, windowMs: 1_000 }, 0);
     table.refill(slot, 500);
     const after = chargeMarked(table, slot, 5);
     table.close(slot, before, 1_000, 0);
@@ -191,7 +193,7 @@ describe('a token bucket', () => {
           ...(shapes[i % shapes.length] as { capacity: number; limit: number }),
           windowMs: 10,
         });
-        const slot = table.allocate(shapeAt(0), largest, 0);
+        const slot = allocateBucket(table, shapeAt(0), largest, 0);
         let [nowMs, given, refilled] = [0, 0, 0];
         gapsMs.forEach((gapMs, i) => {
           nowMs += gapMs;
@@ -201,7 +203,7 @@ describe('a token bucket', () => {
           table.chargeMore(slot, level);
           given += level;
           expect(given).toBeLessThanOrEqual(largest + refilled + 1e-9);
-          table.reshape(slot, shapeAt(i + 1), nowMs);
+          reshapeBucket(table, slot, shapeAt(i + 1), nowMs);
         });
       }),
       { numRuns: 500 },
@@ -211,11 +213,11 @@ describe('a token bucket', () => {
   it('gives back nothing by being lowered and raised, before it has refilled at rest what it had used', () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
-    const slot = table.allocate(large, 0, 0);
-    table.reshape(slot, { ...large, capacity: 10, limit: 10 }, 0);
-    expect(table.isForgettable(slot, 99_999)).toBe(false);
-    expect(table.isForgettable(slot, 100_000)).toBe(true);
-    table.reshape(slot, large, 100_000);
+    const slot = allocateBucket(table, large, 0, 0);
+    reshapeBucket(table, slot, { ...large, capacity: 10, limit: 10 }, 0);
+    expect(isForgettable(table, slot, 99_999)).toBe(false);
+    expect(isForgettable(table, slot, 100_000)).toBe(true);
+    reshapeBucket(table, slot, large, 100_000);
     expect(table.levelOf(slot)).toBe(1_000);
   });
 
@@ -226,8 +228,8 @@ describe('a token bucket', () => {
         fc.array(fc.integer({ min: 0, max: 50 }), { minLength: 1, maxLength: 100 }),
         (shape, gapsMs) => {
           const table = new BucketTable();
-          const asked = table.allocate(shape, 0, 0);
-          const left = table.allocate(shape, 0, 0);
+          const asked = allocateBucket(table, shape, 0, 0);
+          const left = allocateBucket(table, shape, 0, 0);
           let nowMs = 0;
           for (const gapMs of gapsMs) {
             nowMs += gapMs;
@@ -235,7 +237,7 @@ describe('a token bucket', () => {
           }
           table.refill(left, nowMs);
           expect(table.levelOf(asked)).toBe(table.levelOf(left));
-          expect(table.waitMs(asked, shape.capacity, 0)).toBe(table.waitMs(left, shape.capacity, 0));
+          expect(waitMsFor(table, asked, shape.capacity, 0)).toBe(waitMsFor(table, left, shape.capacity, 0));
         },
       ),
     );
@@ -250,7 +252,7 @@ describe('a token bucket', () => {
         (shape, steps, permille) => {
           play(shape, steps, ({ table, slot, reference, nowMs }) => {
             const amount = Math.max(1, share(table.capacityOf(slot), permille));
-            const waitMs = table.waitMs(slot, amount, 0);
+            const waitMs = waitMsFor(table, slot, amount, 0);
             // Beyond that, 285,000 years, a double has no single milliseconds.
             if (!Number.isSafeInteger(nowMs + waitMs)) return;
             expect(reference.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
@@ -268,13 +270,13 @@ describe('a token bucket', () => {
     { shape: { capacity: 10, limit: 0, windowMs: 0 }, amount: 1, level: 0 },
   ])('says never when no wait helps: $shape', ({ shape, amount, level }) => {
     const table = new BucketTable();
-    const slot = table.allocate(shape, level, 0);
-    expect(table.waitMs(slot, amount, 0)).toBe(Number.POSITIVE_INFINITY);
+    const slot = allocateBucket(table, shape, level, 0);
+    expect(waitMsFor(table, slot, amount, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('does not run when the clock goes back', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1 }, 0, 100);
+    const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1 }, 0, 100);
     table.refill(slot, 105);
     table.refill(slot, 50);
     expect(table.levelOf(slot)).toBe(5);
@@ -284,7 +286,7 @@ describe('a token bucket', () => {
 
   it('starts with no more than its capacity', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1 }, 99, 0);
+    const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1 }, 99, 0);
     expect(table.levelOf(slot)).toBe(10);
   });
 });
@@ -292,7 +294,7 @@ describe('a token bucket', () => {
 describe('a gauge', () => {
   it('holds what is taken until it is given back, whatever the time', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 2, limit: 0, windowMs: 0 }, 2, 0);
+    const slot = allocateBucket(table, { capacity: 2, limit: 0, windowMs: 0 }, 2, 0);
     const first = chargeMarked(table, slot, 1);
     chargeMarked(table, slot, 1);
     table.refill(slot, 1e9);
@@ -303,9 +305,9 @@ describe('a gauge', () => {
 
   it('keeps what is in use when its maximum changes', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 3, limit: 0, windowMs: 0 }, 3, 0);
+    const slot = allocateBucket(table, { capacity: 3, limit: 0, windowMs: 0 }, 3, 0);
     const marks = [1, 2, 3].map(() => chargeMarked(table, slot, 1));
-    table.reshape(slot, { capacity: 1, limit: 0, windowMs: 0 }, 0);
+    reshapeBucket(table, slot, { capacity: 1, limit: 0, windowMs: 0 }, 0);
     expect(table.levelOf(slot)).toBe(-2);
     for (const mark of marks) table.close(slot, mark, 1, 0);
     expect(table.levelOf(slot)).toBe(1);
@@ -320,18 +322,18 @@ describe('a table of buckets', () => {
         (capacities) => {
           const table = new BucketTable();
           const slots = capacities.map((capacity) =>
-            table.allocate({ capacity, limit: 1, windowMs: 1_000 }, capacity, 0),
+            allocateBucket(table, { capacity, limit: 1, windowMs: 1_000 }, capacity, 0),
           );
           expect(new Set(slots).size).toBe(capacities.length);
           const marks = slots.map((slot) => chargeMarked(table, slot, 1));
           slots.forEach((slot, i) => {
             expect(table.levelOf(slot)).toBe((capacities[i] ?? 0) - 1);
             table.close(slot, marks[i] ?? 0, 1, 0);
-            expect(table.isForgettable(slot, 0)).toBe(true);
+            expect(isForgettable(table, slot, 0)).toBe(true);
             table.release(slot);
           });
           expect(table.size).toBe(0);
-          const again = table.allocate({ capacity: 7, limit: 1, windowMs: 1_000 }, 3, 5);
+          const again = allocateBucket(table, { capacity: 7, limit: 1, windowMs: 1_000 }, 3, 5);
           expect(slots).toContain(again);
           expect(table.levelOf(again)).toBe(3);
         },
@@ -342,19 +344,21 @@ describe('a table of buckets', () => {
 
   it('never forgets a bucket that is not full or has an open reservation', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
+    const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
     const mark = chargeMarked(table, slot, 0);
-    expect(table.isForgettable(slot, 0)).toBe(false);
+    expect(isForgettable(table, slot, 0)).toBe(false);
     expect(() => table.release(slot)).toThrow('open reservations');
     table.close(slot, mark, 0, 0);
     table.chargeMore(slot, 1);
-    expect(table.isForgettable(slot, 999)).toBe(false);
-    expect(table.isForgettable(slot, 1_000)).toBe(true);
+    expect(isForgettable(table, slot, 999)).toBe(false);
+    expect(isForgettable(table, slot, 1_000)).toBe(true);
   });
 
   it('rejects a change to the window of a bucket, which would change what its fraction means', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
-    expect(() => table.reshape(slot, { capacity: 10, limit: 1, windowMs: 2_000 }, 0)).toThrow('window');
+    const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
+    expect(() => reshapeBucket(table, slot, { capacity: 10, limit: 1, windowMs: 2_000 }, 0)).toThrow(
+      'window',
+    );
   });
 });

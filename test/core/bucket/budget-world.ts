@@ -1,8 +1,10 @@
 // A budget with its reference model.
 
+import { allocateBucket, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
+import { chargeBudgetMore, setWallClock } from '../../../core/bucket/budget-rows.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
 
 export const HOUR_MS = 3_600_000;
@@ -30,7 +32,7 @@ export class BudgetWorld {
   constructor(limit: number) {
     this.#limit = limit;
     this.#highest[0] = limit;
-    this.slot = this.table.allocate(shapeOf(limit), limit, 0);
+    this.slot = allocateBucket(this.table, shapeOf(limit), limit, 0);
   }
 
   get level(): number {
@@ -52,11 +54,11 @@ export class BudgetWorld {
   }
 
   setWallClock(wallMs: number): void {
-    this.table.setWallClock(0, wallMs);
+    setWallClock(this.table, 0, wallMs);
   }
 
   setLimit(limit: number): void {
-    this.table.reshape(this.slot, shapeOf(limit), 0);
+    reshapeBucket(this.table, this.slot, shapeOf(limit), 0);
     this.#limit = limit;
     this.#highest[this.#hour] = Math.max(limit, this.#highest[this.#hour] ?? 0);
   }
@@ -79,7 +81,7 @@ export class BudgetWorld {
   useMore(at: number, amount: number): void {
     const use = this.#open[at % Math.max(1, this.#open.length)];
     if (use === undefined) return;
-    this.table.chargeBudgetMore(this.slot, use.mark, amount);
+    chargeBudgetMore(this.table, this.slot, use.mark, amount);
     use.amount += amount;
   }
 

@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
+import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
 import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
+import { setWallClock } from '../../../core/bucket/budget-rows.ts';
 import { BudgetWorld, HOUR_MS, shapeOf } from './budget-world.ts';
 
 type Step = (world: BudgetWorld) => void;
@@ -134,20 +137,20 @@ describe('a budget', () => {
   it('is waited for to the end of its period, and of as many as a debt needs', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
-    world.table.setWallClock(0, 20 * 60_000);
-    expect(world.table.waitMs(world.slot, 1, 0)).toBe(40 * 60_000);
-    expect(world.table.waitMs(world.slot, 1, 60_000)).toBe(39 * 60_000);
+    setWallClock(world.table, 0, 20 * 60_000);
+    expect(waitMsFor(world.table, world.slot, 1, 0)).toBe(40 * 60_000);
+    expect(waitMsFor(world.table, world.slot, 1, 60_000)).toBe(39 * 60_000);
     world.reserve(15);
-    expect(world.table.waitMs(world.slot, 5, 0)).toBe(100 * 60_000);
-    expect(world.table.waitMs(world.slot, 6, 0)).toBe(160 * 60_000);
-    expect(world.table.waitMs(world.slot, 11, 0)).toBe(Number.POSITIVE_INFINITY);
+    expect(waitMsFor(world.table, world.slot, 5, 0)).toBe(100 * 60_000);
+    expect(waitMsFor(world.table, world.slot, 6, 0)).toBe(160 * 60_000);
+    expect(waitMsFor(world.table, world.slot, 11, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('with the period Total has an infinite wait', () => {
     const table = new BucketTable();
-    const slot = table.allocate(shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
+    const slot = allocateBucket(table, shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
     table.charge(slot, 3);
-    expect(table.waitMs(slot, 1, 0)).toBe(Number.POSITIVE_INFINITY);
+    expect(waitMsFor(table, slot, 1, 0)).toBe(Number.POSITIVE_INFINITY);
     expect(table.nextResetWallMs).toBe(Number.POSITIVE_INFINITY);
   });
 });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { MAX_CLASSES } from '../../../core/bucket/refund-history.ts';
@@ -46,7 +47,7 @@ const scheduleOf = (calls: { minLength: number; maxLength: number }): fc.Arbitra
  */
 function play({ shape, calls, ends }: Schedule, check: (level: number, truth: number) => void): void {
   const table = new BucketTable();
-  const slot = table.allocate(shape, shape.capacity, 0);
+  const slot = allocateBucket(table, shape, shape.capacity, 0);
   const reference = new ReferenceBucket(shape, shape.capacity, 0);
   const open: { mark: number; used: number; call: ReferenceCall }[] = [];
   let nowMs = 0;
@@ -122,7 +123,7 @@ describe('a refund', () => {
   it('keeps closed calls apart from an old one that hangs, without losing any of its refund', () => {
     const table = new BucketTable();
     const shape = { capacity: 1_000, limit: 1, windowMs: 1_000 };
-    const slot = table.allocate(shape, 1_000, 0);
+    const slot = allocateBucket(table, shape, 1_000, 0);
     const reference = new ReferenceBucket(shape, 1_000, 0);
     const hanging = { mark: chargeMarked(table, slot, 500), call: reference.charge(500, 0) };
     for (let nowMs = 1; nowMs <= 10 * MAX_CLASSES; nowMs++) {
@@ -138,7 +139,7 @@ describe('a refund', () => {
 
   it('of 100 calls that hung for a window gives back what the bucket would still hold: nothing beyond its size', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 100, limit: 100, windowMs: 60_000 }, 100, 0);
+    const slot = allocateBucket(table, { capacity: 100, limit: 100, windowMs: 60_000 }, 100, 0);
     const hanging = Array.from({ length: 100 }, () => chargeMarked(table, slot, 1));
     table.refill(slot, 60_000);
     const next = Array.from({ length: 100 }, () => chargeMarked(table, slot, 1));

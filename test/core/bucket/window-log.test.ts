@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
+import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
 import { chargeMarked } from './marked-charge.ts';
 
 const WINDOW_MS = 50;
@@ -58,7 +60,7 @@ class Pair {
   nowMs = 0;
 
   constructor() {
-    this.slot = this.table.allocate(this.#shape(), this.capacity, 0);
+    this.slot = allocateBucket(this.table, this.#shape(), this.capacity, 0);
   }
 
   do(step: Step): void {
@@ -68,7 +70,7 @@ class Pair {
     if (step.kind === 'close') this.#close(step.which, step.used);
     if (step.kind === 'resize') {
       this.capacity = step.units;
-      this.table.reshape(this.slot, this.#shape(), this.nowMs);
+      reshapeBucket(this.table, this.slot, this.#shape(), this.nowMs);
     }
   }
 
@@ -124,7 +126,7 @@ describe('a logged bucket', () => {
       fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
         play(steps, ({ table, slot, capacity, reference, nowMs }) => {
           const amount = Math.min(most, capacity);
-          const waitMs = table.waitMs(slot, amount, nowMs);
+          const waitMs = waitMsFor(table, slot, amount, nowMs);
           expect(capacity - reference.used(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
           if (waitMs > 0) expect(capacity - reference.used(nowMs + waitMs - 1)).toBeLessThan(amount);
         });
@@ -135,16 +137,16 @@ describe('a logged bucket', () => {
 
   it('never holds more than its size', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 2, limit: 2, windowMs: WINDOW_MS, side: 'Log' }, 2, 0);
-    expect(table.waitMs(slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
+    const slot = allocateBucket(table, { capacity: 2, limit: 2, windowMs: WINDOW_MS, side: 'Log' }, 2, 0);
+    expect(waitMsFor(table, slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('that starts with less than its size holds the rest a window later', () => {
     const table = new BucketTable();
-    const slot = table.allocate({ capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
-    expect(table.waitMs(slot, 5, 7)).toBe(WINDOW_MS);
-    expect(table.isForgettable(slot, 7 + WINDOW_MS - 1)).toBe(false);
-    expect(table.isForgettable(slot, 7 + WINDOW_MS)).toBe(true);
+    const slot = allocateBucket(table, { capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
+    expect(waitMsFor(table, slot, 5, 7)).toBe(WINDOW_MS);
+    expect(isForgettable(table, slot, 7 + WINDOW_MS - 1)).toBe(false);
+    expect(isForgettable(table, slot, 7 + WINDOW_MS)).toBe(true);
   });
 });
 
@@ -153,12 +155,12 @@ describe('a bucket whose limit becomes strict, or is so no more,', () => {
 
   it('keeps what is used', () => {
     const table = new BucketTable();
-    const slot = table.allocate(even, 10, 0);
+    const slot = allocateBucket(table, even, 10, 0);
     chargeMarked(table, slot, 6);
-    table.reshape(slot, { ...even, side: 'Log' }, 25);
+    reshapeBucket(table, slot, { ...even, side: 'Log' }, 25);
     expect(table.levelOf(slot)).toBe(9);
-    expect(table.waitMs(slot, 10, 25)).toBe(WINDOW_MS);
-    table.reshape(slot, even, 50);
+    expect(waitMsFor(table, slot, 10, 25)).toBe(WINDOW_MS);
+    reshapeBucket(table, slot, even, 50);
     expect(table.levelOf(slot)).toBe(9);
     table.refill(slot, 55);
     expect(table.levelOf(slot)).toBe(10);
@@ -166,16 +168,16 @@ describe('a bucket whose limit becomes strict, or is so no more,', () => {
 
   it('gives nothing back for calls from before', () => {
     const table = new BucketTable();
-    const slot = table.allocate(even, 10, 0);
+    const slot = allocateBucket(table, even, 10, 0);
     const before = chargeMarked(table, slot, 10);
-    table.reshape(slot, { ...even, side: 'Log' }, 0);
+    reshapeBucket(table, slot, { ...even, side: 'Log' }, 0);
     const logged = chargeMarked(table, slot, 0);
     table.refill(slot, 1);
     table.close(slot, before, 10, 0);
     expect(table.levelOf(slot)).toBe(0);
-    table.reshape(slot, even, 1);
+    reshapeBucket(table, slot, even, 1);
     table.close(slot, logged, 0, 0);
     expect(table.levelOf(slot)).toBe(0);
-    expect(table.isForgettable(slot, 1 + WINDOW_MS)).toBe(true);
+    expect(isForgettable(table, slot, 1 + WINDOW_MS)).toBe(true);
   });
 });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { createChain } from '../../../core/chain/chain.ts';
 import { Engine, type ReservationId } from '../../../core/chain/engine.ts';
@@ -12,7 +13,7 @@ const rule = createRule({ unit: 'TotalTokens', shape });
 class Bucket {
   readonly #table = new BucketTable();
   readonly #engine = new Engine(this.#table);
-  readonly #slot = this.#table.allocate(shape, shape.capacity, 0);
+  readonly #slot = allocateBucket(this.#table, shape, shape.capacity, 0);
   readonly #chain = createChain([rule], [this.#slot]);
 
   reserve(tokens: number, nowMs: number): ReservationId {

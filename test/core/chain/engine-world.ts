@@ -1,5 +1,6 @@
 // An engine and its reference model: one reference bucket for each rule, which decides from the whole history.
 
+import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { CallCost } from '../../../core/call/cost.ts';
 import { type Chain, createChain } from '../../../core/chain/chain.ts';
@@ -29,7 +30,7 @@ export class EngineWorld {
 
   constructor(rules: readonly LimitRule[]) {
     this.rules = rules;
-    this.slots = rules.map(({ shape }) => this.table.allocate(shape, shape.capacity, 0));
+    this.slots = rules.map(({ shape }) => allocateBucket(this.table, shape, shape.capacity, 0));
     this.references = rules.map(({ shape }) => new ReferenceBucket(shape, shape.capacity, 0));
   }
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { allocateBucket, isForgettable } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { MAX_CLASSES } from '../../../core/bucket/refund-history.ts';
 import { createChain } from '../../../core/chain/chain.ts';
@@ -154,7 +155,7 @@ function expectGauge(max: number, settles: readonly number[]): void {
   const table = new BucketTable();
   const engine = new Engine(table);
   const rule = createRule({ shape: { capacity: max, limit: 0, windowMs: 0 }, unit: 'Concurrency' });
-  const slot = table.allocate(rule.shape, max, 0);
+  const slot = allocateBucket(table, rule.shape, max, 0);
   const open: ReservationId[] = [];
   for (const which of settles) {
     const result = engine.reserve(createChain([rule], [slot]), costOf({ Concurrency: 1 }), 0);
@@ -289,7 +290,7 @@ describe('a reservation', () => {
   it('clamps a guess to the bucket, so that only a known cost is too large', () => {
     const table = new BucketTable();
     const rule = createRule({ shape: { capacity: 10, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' });
-    const slot = table.allocate(rule.shape, 10, 0);
+    const slot = allocateBucket(table, rule.shape, 10, 0);
     const chain = createChain([rule], [slot]);
     const engine = new Engine(table);
     expect(engine.reserve(chain, costOf({ TotalTokens: 11 }), 0).kind).toBe('too-large');
@@ -335,7 +336,7 @@ describe('a Shadow rule', () => {
     const table = new BucketTable();
     const chain = createChain(
       rules,
-      rules.map((_, i) => table.allocate(shape, 1 - i, 0)),
+      rules.map((_, i) => allocateBucket(table, shape, 1 - i, 0)),
     );
     expect(new Engine(table).reserve(chain, costOf({ Requests: 1 }), 0)).toMatchObject({
       kind: 'allowed',
@@ -347,15 +348,15 @@ describe('a Shadow rule', () => {
     const shape = { capacity: 1, limit: 1, windowMs: 1_000 };
     const table = new BucketTable();
     const engine = new Engine(table);
-    const slot = table.allocate(shape, 0, 0);
+    const slot = allocateBucket(table, shape, 0, 0);
     const result = engine.reserve(
       createChain([createRule({ shape, shadow: true })], [slot]),
       costOf({ Requests: 1 }),
       0,
     );
-    expect(table.isForgettable(slot, 1_000)).toBe(false);
+    expect(isForgettable(table, slot, 1_000)).toBe(false);
     if (result.kind === 'allowed') engine.settle(result.reservation, amounts({ Requests: 1 }), 1_000);
-    expect(table.isForgettable(slot, 1_000)).toBe(true);
+    expect(isForgettable(table, slot, 1_000)).toBe(true);
     expect(table.levelOf(slot)).toBe(1);
   });
 });

@@ -1,0 +1,60 @@
+// How long a call must wait for the units of a bucket. These functions change nothing.
+
+import type { Slot } from './bucket-shape.ts';
+import { type BucketTable, FIELDS } from './bucket-table.ts';
+import { msToRefill } from './refill.ts';
+import type { WindowRoom } from './window-room.ts';
+
+const { LIMIT, WINDOW, FRACTION } = FIELDS;
+
+/** Milliseconds until the period ends; Infinity for a budget that never resets. */
+export function periodLeftMs(table: BucketTable, slot: Slot, nowMs: number): number {
+  const endMs = table.periodEndMs(slot);
+  if (endMs === Number.MAX_SAFE_INTEGER) return Number.POSITIVE_INFINITY;
+  return Math.max(1, Math.ceil(endMs - table.wallMs(nowMs)));
+}
+
+/** Whole milliseconds until the bucket holds `amount`, without other charges; Infinity for never. Refill it first. */
+export function waitMsFor(table: BucketTable, slot: Slot, amount: number, nowMs: number): number {
+  const missing = amount - table.levelOf(slot);
+  if (missing <= 0) return 0;
+  const side = table.sides[slot];
+  if (side !== undefined) return side.waitMs(table.rowOf(slot), amount, nowMs);
+  // It is a share of a budget.
+  if (table.periodEndMs(slot) > 0) return periodLeftMs(table, slot, nowMs);
+  const limit = refillLimit(table, slot);
+  if (limit === 0 || amount > table.capacityOf(slot)) return Number.POSITIVE_INFINITY;
+  return msToRefill({ limit, windowMs: table.at(slot, WINDOW) }, missing, table.at(slot, FRACTION));
+}
+
+/** Fractional milliseconds in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets. */
+export function refillMsFor(table: BucketTable, slot: Slot, amount: number): number {
+  const limit = refillLimit(table, slot);
+  return limit === 0 ? Number.POSITIVE_INFINITY : (amount * table.at(slot, WINDOW)) / limit;
+}
+
+/**
+ * When the bucket would have been empty, had it only refilled since; after `nowMs` if it is in debt. Milliseconds
+ * with their fraction; -Infinity at a rate of 0. Refill it first.
+ */
+export function emptyAtMs(table: BucketTable, slot: Slot, nowMs: number): number {
+  const held = table.levelOf(slot) * table.at(slot, WINDOW) + table.at(slot, FRACTION);
+  const limit = table.at(slot, LIMIT);
+  return limit === 0 ? Number.NEGATIVE_INFINITY : nowMs - held / limit;
+}
+
+/** When the used units of a window log or session set come back, as of the last refill; undefined for other kinds. */
+export function roomOf(table: BucketTable, slot: Slot): WindowRoom | undefined {
+  return table.windowOf(slot)?.roomOf(table.rowOf(slot));
+}
+
+/** The rate from which waits are computed. A tenth of a leased rate comes back as soon as a call wants it. */
+function refillLimit(table: BucketTable, slot: Slot): number {
+  const leased = table.leased.get(slot);
+  const tenth = leased === undefined ? 0 : Math.ceil(leased.wholeLimit / 10);
+  return Math.max(
+    table.at(slot, LIMIT),
+    tenth,
+    Math.ceil(1_000 * (table.expected.get(slot)?.milliPerS ?? 0)),
+  );
+}
