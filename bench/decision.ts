@@ -16,6 +16,7 @@ import { createCostVector, UNIT_INDEX, type Unit } from '../core/call/unit.ts';
 import { type Chain, createChain } from '../core/chain/chain.ts';
 import type { DecideRequest } from '../core/chain/decide-request.ts';
 import { Engine, NOT_RESERVED, type ReservationId } from '../core/chain/engine.ts';
+import { NO_HOLD } from '../core/chain/hold-policy.ts';
 import { Decider } from '../core/decide/decider.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import { planPolicySet } from '../core/policy/plan.ts';
@@ -164,7 +165,7 @@ function createWholeDecision(name: string, countsSettling: boolean): Contestant 
       call: toCall(user),
       cost,
       metering: 'complete',
-      maxHoldMs: 0,
+      hold: NO_HOLD,
       callerHash: () => 1,
     }),
   );

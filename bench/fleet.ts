@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import type { Call } from '../core/call/call.ts';
 import { createRequestCost } from '../core/call/cost.ts';
+import { NO_HOLD } from '../core/chain/hold-policy.ts';
 import type { FinalDecision } from '../core/decide/decision.ts';
 import type { PolicySet } from '../core/policy/plan.ts';
 import { planInSteps } from '../core/policy/plan-in-steps.ts';
@@ -129,7 +130,7 @@ export class FleetSidecar {
       call,
       cost: createRequestCost(),
       metering: 'complete',
-      maxHoldMs: 0,
+      hold: NO_HOLD,
       callerHash: () => 1,
     } as const;
     let later: (decision: FinalDecision) => void = () => undefined;

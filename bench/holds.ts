@@ -59,7 +59,14 @@ function requestOf(agent: number): DecideRequest {
     args: undefined,
   };
   const weightUnder = (): number => 2 ** (agent % 5);
-  return { call, cost: COST, metering: 'complete', maxHoldMs: 60_000, callerHash: () => agent, weightUnder };
+  return {
+    call,
+    cost: COST,
+    metering: 'complete',
+    hold: { maxHoldMs: 60_000 },
+    callerHash: () => agent,
+    weightUnder,
+  };
 }
 
 function allowed(name: string, action: string, priority?: string): Peer {

@@ -8,6 +8,7 @@
 import type { Call } from '../core/call/call.ts';
 import { createRequestCost } from '../core/call/cost.ts';
 import type { DecideRequest } from '../core/chain/decide-request.ts';
+import { NO_HOLD } from '../core/chain/hold-policy.ts';
 import { Decider } from '../core/decide/decider.ts';
 import { parsePolicy } from '../core/policy/parse.ts';
 import { planPolicySet } from '../core/policy/plan.ts';
@@ -114,7 +115,7 @@ const REQUESTS = Array.from(
     call: toCall(i),
     cost: createRequestCost(),
     metering: 'complete',
-    maxHoldMs: 0,
+    hold: NO_HOLD,
     callerHash: () => 1,
   }),
 );

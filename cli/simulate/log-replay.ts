@@ -139,7 +139,7 @@ class Player {
     const given = { call, use: use ?? NO_USE };
     // A log does not say which calls are retries, so each has a caller of its own.
     const number = this.#callers++;
-    const caller = { ...this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
+    const caller = { hold: this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
     for (const { sidecar, sums } of this.#ofProcess
       ? [this.#ofCluster, this.#ofProcess]
       : [this.#ofCluster]) {

@@ -2,6 +2,7 @@
 // denial.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
+import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
 import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
@@ -20,7 +21,7 @@ import {
 } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
-import { createClientHolds, type SimulatedHold, toRepeatable } from './client-holds.ts';
+import { createClientHolds, toRepeatable } from './client-holds.ts';
 import { SimulatedSidecar, type SimulationOptions } from './simulated-sidecar.ts';
 
 export type Runaway = {
@@ -138,7 +139,7 @@ export function playRunaway(policies: readonly Policy[], runaway: Runaway, price
   return loops.map((loop) => new RunawayAgent({ plan, prices, startMs }, { given, hold, loop }).play());
 }
 
-type Behaviour = { readonly given: SimulatedCall; readonly hold: SimulatedHold; readonly loop: Loop };
+type Behaviour = { readonly given: SimulatedCall; readonly hold: HoldPolicy; readonly loop: Loop };
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
@@ -232,7 +233,7 @@ class RunawayAgent {
 
   #call(): void {
     const { given, hold, loop } = this.#behaviour;
-    const caller = { ...hold, turn: turnAfter(this.#calls, loop), toRepeatable: () => toRepeatable(1) };
+    const caller = { hold, turn: turnAfter(this.#calls, loop), toRepeatable: () => toRepeatable(1) };
     this.#sidecar.offer(given, caller, (outcome) => this.#decided(outcome));
   }
 

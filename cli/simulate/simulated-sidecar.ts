@@ -33,10 +33,7 @@ import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 /** The client of a call: how long the call may be held, how its retry is recognized, and its conversation. */
-export type Caller = Pick<
-  CallRequest,
-  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'toRepeatable'
-> & { readonly turn?: ConversationTurn };
+export type Caller = Pick<CallRequest, 'hold' | 'toRepeatable'> & { readonly turn?: ConversationTurn };
 
 export type SimulationOptions = {
   readonly plan: SimulationPlan;

@@ -5,6 +5,7 @@ import type { Call } from '../call/call.ts';
 import { type CallCost, NO_COST, TYPICAL } from '../call/cost.ts';
 import { createCostVector, UNIT_INDEX } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
+import { NO_HOLD } from '../chain/hold-policy.ts';
 import type { Decider } from '../decide/decider.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
@@ -131,7 +132,7 @@ export class AdaptiveLimits {
       call,
       cost: NO_COST,
       metering: 'complete',
-      maxHoldMs: 0,
+      hold: NO_HOLD,
       callerHash: () => 0,
       terms,
     } as const;

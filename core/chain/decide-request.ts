@@ -3,6 +3,7 @@
 import type { Call } from '../call/call.ts';
 import type { CallCost, Metering, OutputCap } from '../call/cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import type { HoldPolicy } from './hold-policy.ts';
 
 /**
  * How a decision treats shared limits.
@@ -34,24 +35,7 @@ export type DecideRequest = {
   readonly ownServerFlag?: string | undefined;
   /** The call costs dollars but no tokens, so a limit on tokens allows it only beside a limit in USD. */
   readonly isWithoutTokens?: boolean | undefined;
-  /** The longest hold that the client's own deadline allows, in milliseconds. */
-  readonly maxHoldMs: number;
-  /**
-   * The client's timeout is known. Unless a limit sets its own wait, the call may wait that long for open calls to end.
-   */
-  readonly isPatient?: boolean | undefined;
-  /**
-   * Prefer holding to denying, whatever the call waits for. For clients that announce a deadline, drop a denied call,
-   * or sleep without informing the user.
-   */
-  readonly isHeldFirst?: boolean | undefined;
-  /**
-   * Bounds the waits of `isPatient` and `isHeldFirst`, unless a limit sets its own wait. If omitted, the limit's
-   * `maxEndWaitMs` is the bound.
-   */
-  readonly patienceMs?: number | undefined;
-  /** How long the call's request has been held already. That counts against the `maxWait` of each limit. */
-  readonly heldMs?: number | undefined;
+  readonly hold: HoldPolicy;
   /** Identifies the caller in the retry queue: the same caller has the same 32-bit number. */
   callerHash(): number;
   /** Ids of the rules that counted this call in a model's response. They are not checked or charged again. */
@@ -67,13 +51,4 @@ export type Sums = Readonly<Record<string, number>>;
 /** The weight of the call's party in the admission queue of this limit. */
 export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, rule: LimitRule): number {
   return weightUnder?.(rule) ?? 1;
-}
-
-/** How long this limit may still hold the call. `isLong`: its client waits that long, which is never below `maxWaitMs`. */
-export function longestWaitMs(
-  { maxWaitMs, maxEndWaitMs }: Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs'>,
-  { patienceMs = Number.POSITIVE_INFINITY, heldMs = 0 }: Pick<DecideRequest, 'patienceMs' | 'heldMs'>,
-  isLong: boolean,
-): number {
-  return Math.max(0, maxWaitMs - heldMs, isLong ? Math.min(maxEndWaitMs - heldMs, patienceMs) : 0);
 }

@@ -17,6 +17,7 @@ import { ChainCache } from '../chain/chain-cache.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import { Engine, NOT_RESERVED, type ReservationId } from '../chain/engine.ts';
+import { NO_HOLD } from '../chain/hold-policy.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
 import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
@@ -472,7 +473,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
 /** A held call as a request that cannot be held again. */
 function asRequest({ callerHash, ...held }: HeldCall): DecideRequest {
-  return { ...held, maxHoldMs: 0, callerHash: () => callerHash };
+  return { ...held, hold: NO_HOLD, callerHash: () => callerHash };
 }
 
 function tooLarge(chain: Chain, shortages: readonly Demand[]): FinalDecision {

@@ -6,8 +6,9 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { CallCost } from '../call/cost.ts';
 import { subjectOf } from '../call/subject.ts';
 import type { Chain } from '../chain/chain.ts';
-import { type DecideRequest, longestWaitMs, weightOf } from '../chain/decide-request.ts';
+import { type DecideRequest, weightOf } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
+import { longestWaitMs } from '../chain/hold-policy.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, spreadMs } from './new-call-wait.ts';
@@ -346,7 +347,7 @@ export class AdmissionQueue {
     const [first, ...others] = waits;
     if (first === undefined) throw new Error('a call that fits everywhere has nothing to wait for');
     const { demand: binding, waitMs, share } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
-    const maxHoldMs = Math.min(request.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
+    const maxHoldMs = Math.min(request.hold.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
     const isSoon = waits.every(({ knownMs }) => knownMs <= maxHoldMs);
     const isHeld = maxHoldMs > 0 && isSoon && this.#holds.hasRoom(binding.slot, share);
     return { waiting, binding, waitMs, maxHoldMs, isReturning, isHeld };
@@ -354,7 +355,7 @@ export class AdmissionQueue {
 
   #waitAt(demand: Demand, rule: LimitRule, request: DecideRequest, isReturning: boolean): BucketWait {
     const { slot, missing, returnable } = demand;
-    const { call, isPatient, isHeldFirst } = request;
+    const { call, hold } = request;
     const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newCalls.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
@@ -362,8 +363,9 @@ export class AdmissionQueue {
     const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
     // A retry that arrives on time goes first, so it does not wait for held calls.
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;
-    const isLong = isHeldFirst === true || (isPatient === true && (isForEnds || isReturning));
-    const maxHoldMs = longestWaitMs(rule, request, isLong);
+    const isExtended =
+      hold.prefersHold === true || (hold.hasKnownTimeout === true && (isForEnds || isReturning));
+    const maxHoldMs = longestWaitMs(rule, hold, isExtended);
     return { demand, waitMs, knownMs: isUnknown ? 0 : ownMs, share, maxHoldMs };
   }
 }

@@ -30,7 +30,7 @@ export type Client = {
    * The client drops a denied call, or sleeps without a message. So `holdMs` applies to every wait, not only to one for
    * open calls.
    */
-  readonly isHeldFirst?: true;
+  readonly prefersHold?: true;
   /** A provider that it also connects to directly, for other things than models, regardless of its base URL. */
   readonly alsoConnectsTo?: string;
   /** Overrides for denials whose text the client would otherwise not show. */
@@ -218,7 +218,7 @@ export const CLIENTS: readonly Client[] = [
     commands: ['opencode', 'opencode-ai'],
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS_SOON, EXHAUSTED: STOPS },
   },
@@ -242,7 +242,7 @@ export const CLIENTS: readonly Client[] = [
     commands: [],
     userAgent: /^google-genai-sdk\//,
     holdMs: LONG_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
@@ -252,21 +252,21 @@ export const CLIENTS: readonly Client[] = [
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
     userAgent: /^litellm\//,
     holdMs: LONG_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     name: 'SDKs of Ollama',
     commands: [],
     userAgent: /^ollama-(js|python)\//,
     holdMs: LONG_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     name: 'SDKs of Mistral',
     commands: [],
     userAgent: /^mistral-client-/,
     holdMs: LIBRARY_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     name: 'SDKs of OpenRouter',
@@ -281,14 +281,14 @@ export const CLIENTS: readonly Client[] = [
     commands: [],
     userAgent: /^(Boto3|Botocore|aws-sdk-js)\//,
     holdMs: LIBRARY_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     name: 'Mastra, and other programs that call the models of the Vercel AI SDK by themselves',
     commands: [],
     userAgent: /^ai-sdk-/,
     holdMs: LONG_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   {
     // It retries twice within two seconds, whatever a denial says, and times out after 60 s.
@@ -296,7 +296,7 @@ export const CLIENTS: readonly Client[] = [
     commands: [],
     userAgent: /^langchain4j/i,
     holdMs: LIBRARY_HOLD_MS,
-    isHeldFirst: true,
+    prefersHold: true,
   },
   { name: 'Vercel AI SDK', commands: [], userAgent: /^ai\//, holdMs: LIBRARY_HOLD_MS },
   {

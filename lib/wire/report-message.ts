@@ -104,8 +104,8 @@ function toAskMessage({
   sums,
   output,
   isRunning,
-  isPatient = false,
-  isHeldFirst = false,
+  hasKnownTimeout = false,
+  prefersHold = false,
   ...rest
 }: ReserveRequest): AskMessage {
   const costAt: number[] = [];
@@ -123,8 +123,8 @@ function toAskMessage({
     costAmounts,
     ...(sums && { sums: rules.map((rule) => sums[rule] ?? 0) }),
     running: isRunning,
-    patient: isPatient,
-    heldFirst: isHeldFirst,
+    patient: hasKnownTimeout,
+    heldFirst: prefersHold,
     ...(output && { output: toOutputMessage(output) }),
   });
 }
@@ -231,8 +231,8 @@ function readAsk(message: AskMessage): ReserveRequest {
     ...(message.output && { output: readOutput(message.output) }),
     metering: readMetering(message.metering),
     maxHoldMs: message.maxHoldMs,
-    isPatient: message.patient,
-    isHeldFirst: message.heldFirst,
+    hasKnownTimeout: message.patient,
+    prefersHold: message.heldFirst,
     callerHash: message.callerHash,
     isRunning: message.running,
   };

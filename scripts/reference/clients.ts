@@ -83,9 +83,9 @@ function userAgentOf({ userAgent }: Client): string {
   return code(userAgent.source.replaceAll('\\/', '/'));
 }
 
-function holdOf({ holdMs, isHeldFirst }: Client): string {
+function holdOf({ holdMs, prefersHold }: Client): string {
   if (holdMs === undefined) return '-';
-  return `${holdMs / 1_000} s${isHeldFirst ? ', for any wait' : ''}`;
+  return `${holdMs / 1_000} s${prefersHold ? ', for any wait' : ''}`;
 }
 
 function denialsOf({ denials = {} }: Client): string {

@@ -215,7 +215,7 @@ export class Admission implements OpenAdmission {
 
   /** While the process drains, a call that might have been held is denied like the held ones: it may be sent again. */
   #denialOf({ call: { request }, denial }: Extract<Objection, { kind: 'deny' }>): Denial {
-    const mightWait = denial.waitMs > 0 && denial.waitMs <= request.maxHoldMs;
+    const mightWait = denial.waitMs > 0 && denial.waitMs <= request.hold.maxHoldMs;
     return mightWait && this.#context.admissions.isDraining ? toShutdownDenial(request) : denial;
   }
 

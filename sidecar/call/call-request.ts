@@ -8,7 +8,7 @@ import type { RepeatableCall } from './denied-callers.ts';
 export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> & Partial<Pick<DecideRequest, 'callerHash'>>;
 
 /** A call to decide. */
-export type CallRequest = Omit<DecideRequest, 'callerHash' | 'heldMs' | 'terms'> & {
+export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> & {
   /** Describes the call so that its retry can be recognized. Called only if the call does not fit. */
   toRepeatable(): RepeatableCall;
   /** The same call for each other model that it can run; undefined if there is none. */
@@ -19,8 +19,4 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'heldMs' | 'terms'>
   readonly target?: string | undefined;
   /** See `CallFacts.whyAlsoPlain`. */
   readonly whyAlsoPlain?: string | undefined;
-  /**
-   * The longest total wait for a person and for limits, in milliseconds. Omitted if the client's timeout is unknown.
-   */
-  readonly personWaitMs?: number | undefined;
 };

@@ -1,9 +1,12 @@
 // How long a request may wait inside the sidecar, given its client's timeout.
 
-import type { CallRequest } from './call-request.ts';
+import { type HoldPolicy, longestHoldMs } from '../../core/chain/hold-policy.ts';
 
 /** The longest hold. It also applies if the client's timeout is unknown. */
 export const MAX_HOLD_MS = 60_000;
+
+/** The policy for a client whose timeout is unknown. */
+export const DEFAULT_HOLD: HoldPolicy = { maxHoldMs: MAX_HOLD_MS };
 
 /** A hold may take this fraction of the client's timeout. */
 const DEADLINE_SHARE = 0.25;
@@ -11,23 +14,23 @@ const DEADLINE_SHARE = 0.25;
 /** The part of the timeout that is kept for the call itself after a late approval, unless a hold would leave less. */
 const LEAST_LEFT_MS = 60_000;
 
-const MAX_PERSON_WAIT_MS = 600_000;
+const MAX_APPROVAL_WAIT_MS = 600_000;
 
-/** The longest wait for a person's approval if the client times out after `patienceMs`. People need minutes. */
-export function personWaitBoundMs(patienceMs: number): number {
-  const mostMs = Math.min(MAX_PERSON_WAIT_MS, patienceMs * (1 - DEADLINE_SHARE), patienceMs - LEAST_LEFT_MS);
-  return Math.max(holdBoundMs(patienceMs), Math.floor(mostMs));
+/** The longest wait for a person's approval if the client times out after `timeoutMs`. People need minutes. */
+export function approvalWaitBoundMs(timeoutMs: number): number {
+  const mostMs = Math.min(MAX_APPROVAL_WAIT_MS, timeoutMs * (1 - DEADLINE_SHARE), timeoutMs - LEAST_LEFT_MS);
+  return Math.max(holdBoundMs(timeoutMs), Math.floor(mostMs));
 }
 
 /**
- * The longest hold in whole milliseconds if the client times out after `patienceMs`. Pass Infinity if that is unknown.
+ * The longest hold in whole milliseconds if the client times out after `timeoutMs`. Pass Infinity if that is unknown.
  */
-export function holdBoundMs(patienceMs: number): number {
-  return Math.max(0, Math.floor(Math.min(MAX_HOLD_MS, patienceMs * DEADLINE_SHARE)));
+export function holdBoundMs(timeoutMs: number): number {
+  return Math.max(0, Math.floor(Math.min(MAX_HOLD_MS, timeoutMs * DEADLINE_SHARE)));
 }
 
 /** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
-export const USUAL_PATIENCE_MS = 20_000;
+export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
  * - limit: for room under a limit, or for its owner. The calls keep their reservations.
@@ -36,24 +39,25 @@ export const USUAL_PATIENCE_MS = 20_000;
  */
 export type WaitKind = 'limit' | 'lookup' | 'person' | 'rule';
 
-/** How long a client may wait, in all. */
-export type WaitBounds = Pick<CallRequest, 'maxHoldMs' | 'patienceMs' | 'personWaitMs'>;
-
-/** How long a rule other than a limit may hold a request that has not waited yet. */
-export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: WaitBounds): number {
-  return Math.min(maxHoldMs, patienceMs);
+/** How long a request that has not waited yet may wait for a person. */
+export function longestApprovalWaitMs({ maxHoldMs, maxApprovalWaitMs }: HoldPolicy): number {
+  return maxApprovalWaitMs ?? Math.min(maxHoldMs, ASSUMED_TIMEOUT_MS);
 }
 
-/** How long a request that has not waited yet may wait for a person. */
-export function longestPersonWaitMs({ maxHoldMs, personWaitMs }: WaitBounds): number {
-  return personWaitMs ?? Math.min(maxHoldMs, USUAL_PATIENCE_MS);
+/** The policy for the tool calls in a model's response, given that of the model call. It always prefers a hold. */
+export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
+  const { maxHoldMs, hasKnownTimeout } = hold;
+  const { maxExtendedHoldMs = hasKnownTimeout ? maxHoldMs : ASSUMED_TIMEOUT_MS } = hold;
+  const { maxApprovalWaitMs = maxExtendedHoldMs } = hold;
+  return { maxHoldMs, hasKnownTimeout: true, prefersHold: true, maxExtendedHoldMs, maxApprovalWaitMs };
 }
 
 /**
  * The one account of a request's waits.
  *
  * Invariant: the waits for anything but a person add up to at most `maxHoldMs`. With those for a person, they add up to
- * at most the larger of `maxHoldMs` and `personWaitMs`. Only a reply that is already on its way is awaited beyond that.
+ * at most the larger of `maxHoldMs` and `maxApprovalWaitMs`. Only a reply that is already in flight is
+ * awaited beyond that.
  */
 export class Deadline {
   readonly #process: { readonly isDraining: boolean };
@@ -70,24 +74,31 @@ export class Deadline {
     else this.#heldMs += ms;
   }
 
-  /** The time so far that counts against the `maxWait` of limits. */
-  get heldMs(): number {
-    return this.#heldMs;
-  }
-
-  /** What is left of `boundMs`, which is the `maxHoldMs` or the `patienceMs` of these bounds. */
-  leftOf(boundMs: number, { personWaitMs = 0 }: WaitBounds): number {
-    return this.#left(Math.min(boundMs, Math.max(boundMs, personWaitMs) - this.#personMs));
+  /** The policy with the waits so far deducted from its bounds. */
+  remaining(hold: HoldPolicy): HoldPolicy {
+    // Most requests never wait, and need no copy.
+    if (this.#heldMs === 0 && this.#personMs === 0 && !this.#process.isDraining) return hold;
+    return {
+      ...hold,
+      maxHoldMs: this.#leftOf(hold.maxHoldMs, hold),
+      maxExtendedHoldMs: hold.maxExtendedHoldMs && this.#leftOf(hold.maxExtendedHoldMs, hold),
+      alreadyHeldMs: this.#heldMs,
+    };
   }
 
   /** How long a rule other than a limit may still hold the request. */
-  leftForRule(bounds: WaitBounds): number {
-    return this.leftOf(longestHoldMs(bounds), bounds);
+  leftForRule(hold: HoldPolicy): number {
+    return this.#leftOf(longestHoldMs(hold), hold);
   }
 
   /** How long the request may still wait for a person. */
-  leftForPerson(bounds: WaitBounds): number {
-    return this.#left(longestPersonWaitMs(bounds) - this.#personMs);
+  leftForPerson(hold: HoldPolicy): number {
+    return this.#left(longestApprovalWaitMs(hold) - this.#personMs);
+  }
+
+  /** What is left of one of the policy's bounds on holds. */
+  #leftOf(boundMs: number, { maxApprovalWaitMs = 0 }: HoldPolicy): number {
+    return this.#left(Math.min(boundMs, Math.max(boundMs, maxApprovalWaitMs) - this.#personMs));
   }
 
   #left(ms: number): number {

@@ -10,6 +10,7 @@ import type { Delegation } from '../../core/call/delegation.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
 import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
 import type { ReservationId } from '../../core/chain/engine.ts';
+import { NO_HOLD } from '../../core/chain/hold-policy.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import { type FinalDecision, isFinal, type Preview } from '../../core/decide/decision.ts';
 import { bucketIdOf, toPayerCall } from '../../core/decide/payer-call.ts';
@@ -120,7 +121,7 @@ export class Governor {
   #chargeOne(request: UnqueuedRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A call that reserves nothing is allowed at every level. Settling it then charges the whole use.
-    const free = { ...request, cost: NO_COST, maxHoldMs: 0, callerHash: () => 0 };
+    const free = { ...request, cost: NO_COST, hold: NO_HOLD, callerHash: () => 0 };
     const chargeHere = (terms?: SharedTerms): void => {
       const { reservation } = this.#persistence.locked(() =>
         this.#decider.resume({ ...free, terms }, this.#now()),

@@ -1,6 +1,7 @@
 // The state of one undecided call: what it waits for, how long it has waited, and what owners have granted it.
 
 import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
+import { deductWait } from '../../core/chain/hold-policy.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
@@ -79,10 +80,10 @@ export class WaitingCall {
     this.#grants.push(answer.grant);
     this.#shadow ??= answer.shadow;
     this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
-    const { maxHoldMs, terms } = this.#request;
+    const { hold, terms } = this.#request;
     this.#request = {
       ...this.#request,
-      maxHoldMs: Math.max(0, maxHoldMs - tookMs),
+      hold: deductWait(hold, tookMs),
       terms: toTerms(terms, rules, answer),
     };
     this.lower(answer.outputCap);
@@ -109,8 +110,8 @@ export class WaitingCall {
     const rules = this.#givenBack;
     if (rules.length === 0) return rules;
     this.#givenBack = [];
-    const maxHoldMs = Math.max(0, this.#request.maxHoldMs - (nowMs - this.#heldSinceMs));
-    this.#request = { ...this.#request, maxHoldMs };
+    const hold = deductWait(this.#request.hold, nowMs - this.#heldSinceMs);
+    this.#request = { ...this.#request, hold };
     return rules;
   }
 

@@ -3,11 +3,12 @@
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
+import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
-import { holdBoundMs, personWaitBoundMs } from '../call/deadline.ts';
+import { approvalWaitBoundMs, holdBoundMs } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
-import { type HoldTerms, NO_FACTS } from '../front-ends/http/caller.ts';
+import { NO_FACTS } from '../front-ends/http/caller.ts';
 import {
   type ToolBody,
   ToolEndpoints,
@@ -50,10 +51,10 @@ import { withMcpTasks } from './tasks.ts';
 export type McpParts = { readonly own: Pick<OwnRoutes, 'limits'>; readonly maxBodyBytes: number };
 
 /** How long an MCP call may be held. MCP SDKs time out after 60 s. */
-export const MCP_HOLD: HoldTerms = {
+export const MCP_HOLD: HoldPolicy = {
   maxHoldMs: holdBoundMs(60_000),
-  isPatient: true,
-  personWaitMs: personWaitBoundMs(60_000),
+  hasKnownTimeout: true,
+  maxApprovalWaitMs: approvalWaitBoundMs(60_000),
 };
 
 /** An endpoint is a path below the upstream's URL, with its query: some servers route by that. */

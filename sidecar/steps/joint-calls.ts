@@ -6,6 +6,7 @@ import type { Call } from '../../core/call/call.ts';
 import { STRENGTHS } from '../../core/call/cost.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import { chargeAtOf } from '../../core/chain/chain.ts';
+import { NO_HOLD } from '../../core/chain/hold-policy.ts';
 import { sumsOf } from '../../core/decide/argument-sum.ts';
 import type { Preview } from '../../core/decide/decision.ts';
 import { toViolation } from '../../core/decide/deny.ts';
@@ -83,7 +84,7 @@ function waitForAll(
   given: Denial,
 ): Objection | undefined {
   if (given.class !== 'THROTTLED' || given.violations.length === 0) return undefined;
-  const check = (request: CallRequest): Preview => governor.check({ ...request, maxHoldMs: 0 });
+  const check = (request: CallRequest): Preview => governor.check({ ...request, hold: NO_HOLD });
   const rulesOf = ({ request }: PendingCall): readonly LimitRule[] => check(request).chain?.rules ?? [];
   const demands = new Map<string, JointDemand>();
   for (const call of calls)

@@ -134,14 +134,8 @@ class Reserving implements StepRun {
   }
 
   #toDecideRequest(request: CallRequest, { caller }: PendingCall): DecideRequest {
-    const { deadline } = this.#admission;
-    return {
-      ...request,
-      maxHoldMs: deadline.leftOf(request.maxHoldMs, request),
-      patienceMs: request.patienceMs && deadline.leftOf(request.patienceMs, request),
-      heldMs: deadline.heldMs,
-      callerHash: () => caller.number(),
-    };
+    const hold = this.#admission.deadline.remaining(request.hold);
+    return { ...request, hold, callerHash: () => caller.number() };
   }
 
   #take(

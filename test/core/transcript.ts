@@ -118,7 +118,7 @@ class Conversation {
         call,
         cost: toCost(tokens, call.toolNames.length > 0, options),
         metering: 'complete',
-        maxHoldMs: Number(options.get('hold') ?? 60_000),
+        hold: { maxHoldMs: Number(options.get('hold') ?? 60_000) },
         callerHash: () => Number(options.get('caller') ?? 0),
       },
       this.#nowMs,

@@ -334,29 +334,15 @@ export class ReserveHandler {
 }
 
 /** The request names its rules. The sidecar has already matched them to the call. */
-function toDecideRequest(
-  {
-    call,
-    rules,
-    cost,
-    sums,
-    output,
-    metering,
-    maxHoldMs,
-    isPatient,
-    isHeldFirst,
-    callerHash,
-  }: ReserveRequest,
-  weightUnder: DecideRequest['weightUnder'],
-): DecideRequest {
+function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['weightUnder']): DecideRequest {
+  const { call, rules, cost, sums, output, metering, callerHash } = request;
   return {
     call: toWholeCall(call),
     cost,
     output,
     metering,
-    maxHoldMs,
-    isPatient,
-    isHeldFirst,
+    // A reserve request has the fields of a hold policy that an owner needs.
+    hold: request,
     callerHash: () => callerHash,
     terms: { kind: 'requested', rules, sums },
     weightUnder,

@@ -26,10 +26,10 @@ export type ReserveRequest = {
   readonly output?: OutputCap | undefined;
   /** The longest time that the owner may hold the request, in milliseconds. */
   readonly maxHoldMs: number;
-  /** As in `DecideRequest`. */
-  readonly isPatient?: boolean | undefined;
-  /** As in `DecideRequest`. */
-  readonly isHeldFirst?: boolean | undefined;
+  /** As in `HoldPolicy`. */
+  readonly hasKnownTimeout?: boolean | undefined;
+  /** As in `HoldPolicy`. */
+  readonly prefersHold?: boolean | undefined;
   readonly callerHash: number;
   /**
    * True if an earlier owner granted the call and it is still running. The cost is then only its concurrency slots. The

@@ -2,7 +2,8 @@
 // of the others are returned.
 
 import type { CostVector } from '../../../core/call/unit.ts';
-import { type DecideRequest, longestWaitMs } from '../../../core/chain/decide-request.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { longestHoldMs, longestWaitMs } from '../../../core/chain/hold-policy.ts';
 import { sumsOf } from '../../../core/decide/argument-sum.ts';
 import { denyOwnerless } from '../../../core/decide/deny.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
@@ -62,9 +63,9 @@ export class ReservingCall implements SharedGrant {
     this.#undecided = options;
     this.#sinceMs = clock.nowMs();
     const maxWaitMs = parts.flatMap(({ rules }) =>
-      rules.map((rule) => longestWaitMs(rule, request, request.isPatient === true)),
+      rules.map((rule) => longestWaitMs(rule, request.hold, request.hold.hasKnownTimeout === true)),
     );
-    this.#holdMs = Math.min(request.maxHoldMs, Math.max(...maxWaitMs));
+    this.#holdMs = Math.min(request.hold.maxHoldMs, Math.max(...maxWaitMs));
     this.#parts = parts.map((part) => this.#start(part));
     // The callbacks must not run before the constructor returns.
     if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
@@ -101,7 +102,7 @@ export class ReservingCall implements SharedGrant {
   #checkTimeout(part: ShardRequest, nowMs: number): void {
     const { shardClient, rules } = part;
     const { request } = this.#options;
-    const lastMs = this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs);
+    const lastMs = this.#sinceMs + longestHoldMs(request.hold);
     if (nowMs < Math.min(shardClient.heldUntilMs, lastMs)) return;
     const isLate = nowMs >= shardClient.deadlineMs(this.#sinceMs, this.#holdMs);
     if (!isLate && !shardClient.isLost(nowMs)) return;
@@ -128,7 +129,7 @@ export class ReservingCall implements SharedGrant {
   }
 
   #sendRequest(part: ShardRequest, maxHoldMs: number): void {
-    const { call, cost, output, metering, isPatient, isHeldFirst, callerHash } = this.#options.request;
+    const { call, cost, output, metering, hold, callerHash } = this.#options.request;
     const wanted = {
       rules: part.rules.map(({ id }) => id),
       call: toSharedCall(call, part.rules),
@@ -137,8 +138,8 @@ export class ReservingCall implements SharedGrant {
       output,
       metering,
       maxHoldMs,
-      isPatient,
-      isHeldFirst,
+      hasKnownTimeout: hold.hasKnownTimeout,
+      prefersHold: hold.prefersHold,
       callerHash: callerHash(),
     };
     part.state = 'pending';

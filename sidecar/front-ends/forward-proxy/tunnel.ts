@@ -100,7 +100,7 @@ export class Tunnel implements TrackedRequest {
     if (why !== undefined) this.#context.toolServers.warnOfUnreadModel(host);
     const metering = why === undefined ? 'complete' : 'unreadable';
     this.#admission.submit({
-      requests: [{ call, cost: COST, metering, why, toRepeatable, target, ...hold }],
+      requests: [{ call, cost: COST, metering, why, toRepeatable, target, hold }],
       decided: (result) => {
         if (result.kind === 'denied') this.#sendDenial(result.recorded);
         else for (const allowed of result.allowed) this.#dial(allowed);

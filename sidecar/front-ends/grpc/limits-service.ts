@@ -31,7 +31,7 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { MAX_HOLD_MS } from '../../call/deadline.ts';
+import { DEFAULT_HOLD } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
@@ -177,7 +177,7 @@ function check(
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return admissions.deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
-  const preview = admissions.preview({ call, cost, metering, maxHoldMs: MAX_HOLD_MS, callerHash });
+  const preview = admissions.preview({ call, cost, metering, hold: DEFAULT_HOLD, callerHash });
   reply(null, toCheckResponse(preview, governor));
 }
 

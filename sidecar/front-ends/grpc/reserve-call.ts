@@ -2,11 +2,12 @@
 
 import type { sendUnaryData } from '@grpc/grpc-js';
 import type { Call } from '../../../core/call/call.ts';
+import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import type { ReserveRequest, ReserveResponse } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Admission, type AdmissionContext } from '../../call/admission.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
-import { holdBoundMs, personWaitBoundMs } from '../../call/deadline.ts';
+import { approvalWaitBoundMs, holdBoundMs } from '../../call/deadline.ts';
 import type { CallerConnection, RepeatableCall } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import type { RequestedCall } from './call-request.ts';
@@ -40,19 +41,16 @@ export function reserveCall(context: ReserveContext, given: ReserveArguments): v
   const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
   const timeoutMs = deadlineMs - context.clock.wallMs();
   const askedMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
-  const wanted = {
-    call,
-    cost,
-    metering,
-    toRepeatable: () => repeatableOf(call, connection, request.attempt),
+  const toRepeatable = () => repeatableOf(call, connection, request.attempt);
+  const hold: HoldPolicy = {
     maxHoldMs: Math.min(askedMs, holdBoundMs(timeoutMs)),
-    personWaitMs: hasDeadline ? Math.min(askedMs, personWaitBoundMs(timeoutMs)) : undefined,
-    isPatient: hasDeadline,
-    isHeldFirst: hasDeadline,
+    maxApprovalWaitMs: hasDeadline ? Math.min(askedMs, approvalWaitBoundMs(timeoutMs)) : undefined,
+    hasKnownTimeout: hasDeadline,
+    prefersHold: hasDeadline,
   };
   const admission = new Admission(context);
   admission.submit({
-    requests: [wanted],
+    requests: [{ call, cost, metering, hold, toRepeatable }],
     decided: (result) => {
       if (result.kind === 'denied') sendDenial(context, given, result.recorded);
       else for (const allowed of result.allowed) sendAllowed(context, given, allowed);

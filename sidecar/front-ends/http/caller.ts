@@ -2,12 +2,12 @@
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Delegation } from '../../../core/call/delegation.ts';
+import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { type Client, clientOfCall, OPENCLAW } from '../../../lib/agent-env/clients.ts';
 import type { CallContext } from '../../call/call-context.ts';
-import type { CallRequest } from '../../call/call-request.ts';
 import type { CallTrace } from '../../call/call-tracing.ts';
-import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../../call/deadline.ts';
+import { approvalWaitBoundMs, holdBoundMs, MAX_HOLD_MS } from '../../call/deadline.ts';
 import { identityInvalid, malformed } from '../../call/denials.ts';
 import { CLIENT_HEADER, type HeaderRoles } from '../../identity/header-roles.ts';
 import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
@@ -213,28 +213,33 @@ export function clientTimeoutMs(
  */
 const FETCH_TIMEOUT_MS = 300_000;
 
-/** How long a call may be held. */
-export type HoldTerms = Pick<
-  CallRequest,
-  'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'personWaitMs'
->;
-
-/** The client's announced timeout decides, or else the table of known clients. */
+/** Derives the hold policy from the timeout that the client announces, or else from the table of known clients. */
 export function holdOf(
   service: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
-): HoldTerms {
+): HoldPolicy {
   const announcedMs = clientTimeoutMs(service, headers);
   const userAgent = headers.get(CLIENT_HEADER);
   if (announcedMs < Number.POSITIVE_INFINITY) {
     const isCutShort = announcedMs > FETCH_TIMEOUT_MS && !/python/i.test(userAgent ?? '');
-    const personWaitMs = personWaitBoundMs(isCutShort ? FETCH_TIMEOUT_MS : announcedMs);
-    return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true, personWaitMs };
+    const maxApprovalWaitMs = approvalWaitBoundMs(isCutShort ? FETCH_TIMEOUT_MS : announcedMs);
+    return {
+      maxHoldMs: holdBoundMs(announcedMs),
+      hasKnownTimeout: true,
+      prefersHold: true,
+      maxApprovalWaitMs,
+    };
   }
-  const { holdMs, isHeldFirst } = clientOfCall(userAgent) ?? {};
-  const isPatient = holdMs !== undefined;
-  const personWaitMs = isPatient ? personWaitBoundMs(FETCH_TIMEOUT_MS) : undefined;
-  return { maxHoldMs: MAX_HOLD_MS, isPatient, isHeldFirst, patienceMs: holdMs, personWaitMs };
+  const { holdMs, prefersHold } = clientOfCall(userAgent) ?? {};
+  const hasKnownTimeout = holdMs !== undefined;
+  const maxApprovalWaitMs = hasKnownTimeout ? approvalWaitBoundMs(FETCH_TIMEOUT_MS) : undefined;
+  return {
+    maxHoldMs: MAX_HOLD_MS,
+    hasKnownTimeout,
+    prefersHold,
+    maxExtendedHoldMs: holdMs,
+    maxApprovalWaitMs,
+  };
 }
 
 /** The idle timeout for an upstream if the client announces no timeout. */

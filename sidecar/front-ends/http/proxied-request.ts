@@ -150,7 +150,6 @@ export class ProxiedRequest {
     const cost = withComputeTime(untimed, timed?.cost);
     const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
     const unread = this.#unreadCost(facts, isUnreadable);
-    const hold = this.toolMessage?.hold ?? holdOf(this.upstream.service, this.headers.single);
     return {
       request: {
         call: withGuessMarked(call, metered),
@@ -160,11 +159,7 @@ export class ProxiedRequest {
         ownServerFlag: ownServerFlagOf(this, metered),
         otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
         isWithoutTokens: metered?.isWithoutTokens,
-        maxHoldMs: hold.maxHoldMs,
-        isPatient: hold.isPatient,
-        isHeldFirst: hold.isHeldFirst,
-        patienceMs: hold.patienceMs,
-        personWaitMs: hold.personWaitMs,
+        hold: this.toolMessage?.hold ?? holdOf(this.upstream.service, this.headers.single),
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
         target: isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,

@@ -7,7 +7,7 @@ import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { clientOfCall } from '../../../lib/agent-env/clients.ts';
 import { requestProblem } from '../../../lib/runtime/request-problem.ts';
-import { holdBoundMs, USUAL_PATIENCE_MS } from '../../call/deadline.ts';
+import { ASSUMED_TIMEOUT_MS, holdBoundMs } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
@@ -197,7 +197,7 @@ export class RequestRouter implements RequestHandler {
   #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
     const claim = BodyClaim.of(this.#context, messages, {
       identify: () => this.#identify(agent),
-      patienceMs: () => holdBoundMs(USUAL_PATIENCE_MS),
+      patienceMs: () => holdBoundMs(ASSUMED_TIMEOUT_MS),
       deny: (reason) => this.#deny(messages, reason, agent),
     });
     messages.response.on('close', () => claim.release());

@@ -5,6 +5,7 @@
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../../core/call/cost.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
+import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -20,7 +21,7 @@ import type { RequestHead } from '../../transport/http1/head.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { OwnTarget, UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import type { FindDelegation, HoldTerms } from './caller.ts';
+import type { FindDelegation } from './caller.ts';
 import type { CallRelay } from './forwarded-call.ts';
 
 export interface ToolProtocol {
@@ -70,7 +71,7 @@ export interface ToolMessage {
   readonly toDenialResponse: Protocol['toDenialResponse'];
   /** Renders the body of a denial as the last event of a stream. */
   toErrorEvent?(body: string): string;
-  readonly hold?: HoldTerms;
+  readonly hold?: HoldPolicy;
   readonly traced?: TracedMessage | undefined;
   /** A repeat has another body, so only its tool and its arguments show that it is one. */
   readonly hasOwnId?: boolean;
@@ -136,7 +137,7 @@ export class ToolHead {
 
   /** The limits that match a call. Undefined if it is denied before they are looked up. */
   chainOf(call: Call): Chain | undefined {
-    return this.governor.check({ call, cost: NO_COST, metering: 'complete', maxHoldMs: 0 }).chain;
+    return this.governor.check({ call, cost: NO_COST, metering: 'complete', hold: NO_HOLD }).chain;
   }
 }
 

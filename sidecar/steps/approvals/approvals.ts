@@ -30,7 +30,7 @@ import type {
 import { limitShadowOf } from '../../call/allowed-call.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
 import { CountedCalls } from '../../call/counted-calls.ts';
-import { longestPersonWaitMs } from '../../call/deadline.ts';
+import { longestApprovalWaitMs } from '../../call/deadline.ts';
 import type { Governor } from '../../call/governor.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import type { ParkedCalls } from './parked-calls.ts';
@@ -70,7 +70,7 @@ export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls)
       const { chain } = later;
       return toCallQuestion(request.call, undefined, rule) === undefined
         ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
-        : { kind: 'hold', chain, waitMs: longestPersonWaitMs(request) };
+        : { kind: 'hold', chain, waitMs: longestApprovalWaitMs(request.hold) };
     },
   };
 }
@@ -190,7 +190,7 @@ class Asking implements StepRun {
     const { reply } = this.#park(call, question, requirement.policy);
     if (reply === undefined) return { kind: 'wait', call, waitsFor: 'lookup' };
     const { verdict } = reply;
-    const leftMs = this.#admission.deadline.leftForPerson(call.request);
+    const leftMs = this.#admission.deadline.leftForPerson(call.request.hold);
     if (verdict?.kind === 'no')
       return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict.id, ofBudget) };
     if (verdict?.kind === 'full' || leftMs === 0)

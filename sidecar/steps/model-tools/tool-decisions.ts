@@ -3,13 +3,14 @@
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
+import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { Admission, type AdmissionContext } from '../../call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../call/allowed-call.ts';
 import type { CallRequest, UnqueuedRequest } from '../../call/call-request.ts';
-import { USUAL_PATIENCE_MS } from '../../call/deadline.ts';
+import { toToolCallHold } from '../../call/deadline.ts';
 import { malformed } from '../../call/denials.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
@@ -44,7 +45,7 @@ const SKIPPED = 'This action was skipped, because an earlier one of its toolset 
 /** Who calls the model. */
 export type ModelCaller = {
   readonly call: Call;
-  readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs' | 'personWaitMs'>;
+  readonly hold: HoldPolicy;
   readonly connection: Messages['connection'];
   readonly openClaw?: OpenClawCall | undefined;
 };
@@ -207,22 +208,22 @@ export class ToolDecisions {
   #toHeldRequest(named: NamedCall): CallRequest {
     const call = this.#toCall(named);
     const { hold, connection } = this.#caller;
-    const patienceMs = hold.patienceMs ?? (hold.isPatient ? hold.maxHoldMs : USUAL_PATIENCE_MS);
     return {
       call,
       cost: COST,
       metering: 'complete',
-      isPatient: true,
-      isHeldFirst: true,
-      maxHoldMs: hold.maxHoldMs,
-      patienceMs,
-      personWaitMs: hold.personWaitMs ?? patienceMs,
+      hold: toToolCallHold(hold),
       toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
     };
   }
 
   #toRequest(names: readonly string[]): UnqueuedRequest {
-    return { call: this.#toCall({ names, args: undefined }), cost: COST, metering: 'complete', maxHoldMs: 0 };
+    return {
+      call: this.#toCall({ names, args: undefined }),
+      cost: COST,
+      metering: 'complete',
+      hold: NO_HOLD,
+    };
   }
 
   #toCall({ names, args, isWrapper = false }: NamedCall): Call {

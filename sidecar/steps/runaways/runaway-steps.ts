@@ -134,7 +134,7 @@ class JudgedConversation implements StepRun {
     if (treatment.kind === 'note') return undefined;
     this.#headerText ??= treatment.cause.detail;
     // Earlier holds count. Otherwise a client that times out and retries would never get through.
-    this.#hold.start(call, deadline.leftForRule(call.request) - treatment.waitedMs, treatment.cause);
+    this.#hold.start(call, deadline.leftForRule(call.request.hold) - treatment.waitedMs, treatment.cause);
     return undefined;
   }
 }
@@ -164,7 +164,7 @@ class JudgedRetry implements StepRun {
     const [call] = this.#admission.calls;
     if (call === undefined || this.#state === 'passed') return undefined;
     if (this.#state === 'new') {
-      const longestMs = this.#admission.deadline.leftForRule(call.request);
+      const longestMs = this.#admission.deadline.leftForRule(call.request.hold);
       const treatment = this.#watch.judgeRepeat(call.request.call, () => this.#hashOf(call), longestMs);
       this.#state = treatment === undefined ? 'passed' : 'held';
       if (treatment === undefined) return undefined;

@@ -63,7 +63,7 @@ function replay(
         call,
         cost: costOf({ ...use, Concurrency: 1 }),
         metering: 'complete',
-        maxHoldMs: 0,
+        hold: { maxHoldMs: 0 },
         callerHash: () => now,
       },
       now,

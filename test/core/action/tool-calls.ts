@@ -33,7 +33,7 @@ export function fromModel(name: string, args: Call['args'] = {}): Call {
 
 export function requestOf(call: Call): DecideRequest {
   const cost = createToolCost({ learnedMs: 0, strictMs: 0 });
-  return { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 };
+  return { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 0 };
 }
 
 /** The policy with this `spec` alone. */

@@ -83,7 +83,7 @@ export class AdaptiveProcess {
       }
     };
     const terms = { kind: 'granted', rules: this.#shared } as const;
-    const request = { call, cost: COST, metering: 'complete', maxHoldMs: 60_000, terms } as const;
+    const request = { call, cost: COST, metering: 'complete', hold: { maxHoldMs: 60_000 }, terms } as const;
     decided(this.decider.decide({ ...request, callerHash: () => hash }, agenda.nowMs));
     this.#wakeAt(this.decider.nextWakeMs());
   }

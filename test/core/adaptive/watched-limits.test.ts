@@ -44,7 +44,13 @@ class Process {
   }
 
   decide(call = createCall()): Decision {
-    const request = { call, cost: COST, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 } as const;
+    const request = {
+      call,
+      cost: COST,
+      metering: 'complete',
+      hold: { maxHoldMs: 0 },
+      callerHash: () => 0,
+    } as const;
     return this.decider.decide(request, this.nowMs);
   }
 

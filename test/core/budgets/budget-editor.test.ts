@@ -41,7 +41,11 @@ function pass(ms: number): void {
 }
 
 function decide(tokens: number, user = 'ada', maxHoldMs = 0) {
-  const request = { call: createCall({ user }), cost: costOf({ TotalTokens: tokens }, {}), maxHoldMs };
+  const request = {
+    call: createCall({ user }),
+    cost: costOf({ TotalTokens: tokens }, {}),
+    hold: { maxHoldMs },
+  };
   return decider.decide({ ...request, metering: 'complete', callerHash: () => 0 }, nowMs);
 }
 

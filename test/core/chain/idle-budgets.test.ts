@@ -46,7 +46,11 @@ function pass(ms: number): void {
 }
 
 function spend(tokens: number, user = 'ada'): boolean {
-  const request = { call: createCall({ user }), cost: costOf({ TotalTokens: tokens }), maxHoldMs: 0 };
+  const request = {
+    call: createCall({ user }),
+    cost: costOf({ TotalTokens: tokens }),
+    hold: { maxHoldMs: 0 },
+  };
   const decision = decider.decide({ ...request, metering: 'complete', callerHash: () => 0 }, nowMs);
   if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, nowMs);
   save();

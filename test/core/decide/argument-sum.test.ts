@@ -20,7 +20,10 @@ function start(...limits: string[]) {
   const refund = (args: Call['args']): Decision => {
     const call = createCall({ kind: 'Tool', tool: 'refund', toolNames: ['refund'], args });
     const cost = createToolCost({ learnedMs: 0, strictMs: 0 });
-    return decider.decide({ call, cost, metering: 'complete', maxHoldMs: 9_000, callerHash: () => 0 }, 0);
+    return decider.decide(
+      { call, cost, metering: 'complete', hold: { maxHoldMs: 9_000 }, callerHash: () => 0 },
+      0,
+    );
   };
   return { decider, apply, refund };
 }

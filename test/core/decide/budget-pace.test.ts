@@ -48,7 +48,7 @@ class Process {
 
   open(tokens: number, given: Partial<DecideRequest> = {}): Decision {
     const cost = costOf({ OutputTokens: tokens });
-    const request = { call: createCall(), cost, maxHoldMs: MINUTE_MS, callerHash: () => 0 };
+    const request = { call: createCall(), cost, hold: { maxHoldMs: MINUTE_MS }, callerHash: () => 0 };
     return this.decider.decide({ ...request, metering: 'complete', ...given }, this.nowMs);
   }
 

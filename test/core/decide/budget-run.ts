@@ -161,8 +161,7 @@ class BudgetRun {
       ...this.#chargeOf(agent, input),
       call: createCall({ agent, session: `s${number}` }),
       metering: 'complete',
-      maxHoldMs: 60_000,
-      isPatient: true,
+      hold: { maxHoldMs: 60_000, hasKnownTimeout: true },
       callerHash: () => number,
     } as const;
     const decided = (decision: Decision): void => {

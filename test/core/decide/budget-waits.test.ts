@@ -18,7 +18,7 @@ it('a call that a learned budget denies fits in the next period, though it would
     call: createCall(),
     cost,
     metering: 'complete',
-    maxHoldMs: 0,
+    hold: { maxHoldMs: 0 },
     callerHash: () => 0,
   } as const;
   const first = decider.decide(request, 0);

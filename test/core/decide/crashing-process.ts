@@ -76,7 +76,7 @@ export class CrashingProcess {
         call: createCall({ user }),
         cost: costOf({ TotalTokens: amount }),
         metering: 'complete',
-        maxHoldMs: 0,
+        hold: { maxHoldMs: 0 },
         callerHash: () => 0,
       },
       this.#nowMs,

@@ -40,7 +40,7 @@ function call(tokens: number, given: Partial<DecideRequest> = {}): Decision {
     call: createCall(),
     cost: costOf({ TotalTokens: tokens }),
     metering: 'complete',
-    maxHoldMs: 60_000,
+    hold: { maxHoldMs: 60_000 },
     callerHash: () => 0,
     ...given,
   } as const;
@@ -150,7 +150,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
   const learned = (given: Partial<DecideRequest> = {}): Decision => {
     const cost = Array.from(costOf({ TotalTokens: 60 }, { TotalTokens: 10 }));
     cost[TYPICAL + UNIT_INDEX.TotalTokens] = 20;
-    return call(0, { cost, isPatient: true, ...given });
+    return call(0, { cost, hold: { maxHoldMs: 60_000, hasKnownTimeout: true }, ...given });
   };
   const settle = (decision: Decision, tokens: number): void => {
     if (decision.kind !== 'allow') throw new Error('it was not admitted');
@@ -171,7 +171,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
   it('waits as long as the limit says where its client does not say how long it can', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
     learned();
-    expect(learned({ isPatient: false }).kind).toBe('hold');
+    expect(learned({ hold: { maxHoldMs: 60_000, hasKnownTimeout: false } }).kind).toBe('hold');
     pass(2_000);
     expect(woken()).toEqual(['deny']);
   });

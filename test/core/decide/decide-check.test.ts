@@ -63,7 +63,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 function requestOf({ user, amount, hash, maxHoldMs, tool }: Extract<Step, { kind: 'call' }>) {
   const call = createCall({ kind: 'Tool', user, tool, toolNames: [tool] });
-  return tokenRequest(amount, hash, { call, maxHoldMs });
+  return tokenRequest(amount, hash, { call, hold: { maxHoldMs } });
 }
 
 /** A conversation with a decider, step by step. Says what was decided. */
@@ -148,19 +148,23 @@ describe('a look at a decision', () => {
   it('reports how long a call would be held', () => {
     const decider = createDecider(RULES);
     allowedOf(decider.decide(tokenRequest(20, 1), 0));
-    expect(decider.check(tokenRequest(2, 2, { maxHoldMs: 60_000 }), 0)).toMatchObject({
+    expect(decider.check(tokenRequest(2, 2, { hold: { maxHoldMs: 60_000 } }), 0)).toMatchObject({
       kind: 'hold',
       waitMs: 1_000,
     });
-    expect(decider.check(tokenRequest(5, 2, { maxHoldMs: 60_000 }), 0)).toMatchObject({ kind: 'deny' });
+    expect(decider.check(tokenRequest(5, 2, { hold: { maxHoldMs: 60_000 } }), 0)).toMatchObject({
+      kind: 'deny',
+    });
     expect(decider.counts.held).toBe(0);
   });
 
   it('sees those who are held: a call that would fit waits behind them', () => {
     const decider = createDecider(RULES.slice(0, 1));
     allowedOf(decider.decide(tokenRequest(19, 1), 0));
-    expect(decider.decide(tokenRequest(3, 2, { maxHoldMs: 60_000 }), 0).kind).toBe('hold');
-    const seen = [60_000, 0].map((maxHoldMs) => decider.check(tokenRequest(1, 3, { maxHoldMs }), 0).kind);
+    expect(decider.decide(tokenRequest(3, 2, { hold: { maxHoldMs: 60_000 } }), 0).kind).toBe('hold');
+    const seen = [60_000, 0].map(
+      (maxHoldMs) => decider.check(tokenRequest(1, 3, { hold: { maxHoldMs } }), 0).kind,
+    );
     expect(seen).toEqual(['hold', 'deny']);
   });
 

@@ -17,7 +17,7 @@ const SHAPE = { capacity: 10, limit: 10, windowMs: 1_000 };
 const RULE = createRule({ ...HOLD, shape: SHAPE });
 
 const request = (amount: number, subject = 's', maxHoldMs = 60_000) =>
-  tokenRequest(amount, 0, { call: createCall({ session: subject }), maxHoldMs });
+  tokenRequest(amount, 0, { call: createCall({ session: subject }), hold: { maxHoldMs } });
 
 function heldOf(decision: Decision): HeldCall {
   if (decision.kind !== 'hold') throw new Error(`not held but ${decision.kind}`);
@@ -517,7 +517,7 @@ describe('a held call that has become short of a limit which does not hold', () 
       }),
     ]);
     const ask = (user: string, tokens: number) =>
-      decider.decide(tokenRequest(tokens, 1, { call: createCall({ user }), maxHoldMs: 60_000 }), 0);
+      decider.decide(tokenRequest(tokens, 1, { call: createCall({ user }), hold: { maxHoldMs: 60_000 } }), 0);
     expect([ask('u', 1).kind, ask('u', 5).kind, ask('v', 9).kind]).toEqual(['allow', 'hold', 'allow']);
     const [woken] = decider.wake(1_000);
     expect(woken?.decision).toMatchObject({ kind: 'deny', denial: { violations: [{ limit: 'denies' }] } });

@@ -44,7 +44,7 @@ describe('a call under a shared limit', () => {
     const holding = createRule({ ...own, maxWaitMs: 2_000 });
     const decider = createDecider([holding, shared]);
     decider.decide(tokenRequest(100, 1, { terms: granted }), 0);
-    const request = tokenRequest(50, 2, { terms: granted, maxHoldMs: 2_000 });
+    const request = tokenRequest(50, 2, { terms: granted, hold: { maxHoldMs: 2_000 } });
     expect(decider.decide(request, 0).kind).toBe('hold');
     const newer = createRule({ ...shared, limit: 'newer', id: 'newer' });
     decider.apply({ revision: 2, rules: [holding, shared, newer], tools: [] }, 10);

@@ -293,7 +293,7 @@ describe('an announced wait', () => {
       maxWaitMs: 3_000,
     });
     const come = (decider: Decider, hash: number, nowMs: number) =>
-      decider.decide(tokenRequest(5, hash, { maxHoldMs: 60_000 }), nowMs);
+      decider.decide(tokenRequest(5, hash, { hold: { maxHoldMs: 60_000 } }), nowMs);
 
     it('is never longer than the window, and a caller further back keeps its position', () => {
       const decider = createDecider([rule]);
@@ -314,7 +314,7 @@ describe('an announced wait', () => {
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);
       // One call takes the units that it counted on, and another is held for the units due at 6 s.
       expect(decider.decide(tokenRequest(3, 2), 3_000).kind).toBe('allow');
-      expect(decider.decide(tokenRequest(3, 3, { maxHoldMs: 60_000 }), 4_000).kind).toBe('hold');
+      expect(decider.decide(tokenRequest(3, 3, { hold: { maxHoldMs: 60_000 } }), 4_000).kind).toBe('hold');
       expect(come(decider, 1, 5_000).kind).toBe('hold');
       expect(decider.wake(6_999)).toEqual([]);
       expect(decider.wake(7_000).map(({ held, decision }) => [held.callerHash, decision.kind])).toEqual([

@@ -361,7 +361,10 @@ class Life {
   #call({ user, amount, maxHoldMs }: Extract<Moment, { kind: 'call' }>): void {
     this.calls += 1;
     const call = createCall({ user: `u${user}`, session: `s${user}` });
-    const decision = this.decider.decide(tokenRequest(amount, user, { call, maxHoldMs }), this.nowMs);
+    const decision = this.decider.decide(
+      tokenRequest(amount, user, { call, hold: { maxHoldMs } }),
+      this.nowMs,
+    );
     if (decision.kind !== 'hold') this.#decided(decision);
   }
 

@@ -33,7 +33,10 @@ describe('a denial behind held calls', () => {
   function behindTwo(agent: string): Denial {
     const decider = createDecider([TOKENS, CALLS]);
     const ask = (name: string, tokens: number, maxHoldMs: number) =>
-      decider.decide(tokenRequest(tokens, tokens, { call: createCall({ agent: name }), maxHoldMs }), 0);
+      decider.decide(
+        tokenRequest(tokens, tokens, { call: createCall({ agent: name }), hold: { maxHoldMs } }),
+        0,
+      );
     ask('first', 1_000, 0);
     expect([ask('b', 2_500, 60_000).kind, ask('c', 2_501, 60_000).kind]).toEqual(['hold', 'hold']);
     return denialOf(ask(agent, 26, 0));

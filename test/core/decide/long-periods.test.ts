@@ -35,7 +35,7 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
       const request = {
         call: createCall(),
         cost: costOf({ OutputTokens: tokens }),
-        maxHoldMs: 0,
+        hold: { maxHoldMs: 0 },
         callerHash: () => 0,
       };
       const decision = decider.decide({ ...request, metering: 'complete' }, at(wallMs));

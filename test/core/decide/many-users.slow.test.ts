@@ -39,7 +39,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
   const ask = (user: number, nowMs: number): string => {
     const call = createCall({ user: `user-${user}@example.com` });
     const decision = decider.decide(
-      { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => user },
+      { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => user },
       nowMs,
     );
     if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, nowMs);
@@ -70,7 +70,7 @@ it('a call that is denied because users share a limit learns that, and the bound
   const ask = (user: string): string => {
     const [call, cost] = [createCall({ user }), costOf({ Requests: 1 })];
     const decision = decider.decide(
-      { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 1 },
+      { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 1 },
       0,
     );
     return decision.kind === 'deny' ? toMessage(decision.denial) : decision.kind;

@@ -43,7 +43,7 @@ export function tokenRequest(
     call: createCall(),
     cost: costOf({ Requests: 1, TotalTokens: amount, Concurrency: 1 }),
     metering: 'complete',
-    maxHoldMs: 0,
+    hold: { maxHoldMs: 0 },
     callerHash: () => hash,
     ...given,
   };
@@ -107,7 +107,7 @@ class Crowd {
     for (const { at } of coming) {
       const { amount, hash } = this.#callers[at] as Caller;
       const maxHoldMs = 60_000;
-      const decision = this.#decider.decide(tokenRequest(amount, hash, { maxHoldMs }), nowMs);
+      const decision = this.#decider.decide(tokenRequest(amount, hash, { hold: { maxHoldMs } }), nowMs);
       if (decision.kind === 'hold') this.#held.set(decision.held, at);
       else this.#decided(at, decision, nowMs);
     }

@@ -39,7 +39,7 @@ function requestOf(given: Partial<DecideRequest> = {}): DecideRequest {
       price: { inputMicros: 0, outputMicrosPerMTok: 0 },
     },
     metering: 'complete',
-    maxHoldMs: 60_000,
+    hold: { maxHoldMs: 60_000 },
     callerHash: () => 0,
     ...given,
   };

@@ -10,7 +10,7 @@ const ALL_OF_100 = {
   call: createCall({ user: 'ada' }),
   cost: costOf({ TotalTokens: 100 }),
   metering: 'complete',
-  maxHoldMs: 0,
+  hold: { maxHoldMs: 0 },
   callerHash: () => 0,
 } as const;
 

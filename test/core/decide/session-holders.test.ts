@@ -22,7 +22,12 @@ function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
   decider.apply(policySet, 0);
   /** How many of so many calls are allowed. */
   const spend = (given: Partial<Call> = {}, calls = 4): number => {
-    const request = { call: createCall(given), cost: createRequestCost(), maxHoldMs: 0, callerHash: () => 0 };
+    const request = {
+      call: createCall(given),
+      cost: createRequestCost(),
+      hold: { maxHoldMs: 0 },
+      callerHash: () => 0,
+    };
     return Array.from({ length: calls }).filter(() => {
       const decision = decider.decide({ ...request, metering: 'complete' }, 0);
       return decision.kind === 'allow' && decider.settle(decision.reservation, undefined, 0);

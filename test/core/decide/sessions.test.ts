@@ -149,7 +149,7 @@ describe('a limit on sessions', () => {
   it('holds a new session until another is inactive, and lets the calls of active ones go first', () => {
     const rule = sessionRule(1, { onLimit: { action: 'Hold', maxWait: '5s' } });
     const decider = createDecider([rule]);
-    const mayHold = { maxHoldMs: 60_000 };
+    const mayHold = { hold: { maxHoldMs: 60_000 } };
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('b', {}, mayHold), 6_000).kind).toBe('hold');
     expect(decider.decide(requestOf('a', {}, mayHold), 7_000).kind).toBe('allow');

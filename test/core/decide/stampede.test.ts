@@ -1,7 +1,7 @@
 // A thousand agents start in the same second, under a limit of a hundred calls a second that names no `maxWait`.
 
 import { describe, expect, it } from 'vitest';
-import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { mostInASecond } from '../../../examples/crowd/busiest-second.ts';
@@ -17,7 +17,7 @@ const RULE = createRule({
 });
 
 /** When calls were allowed, and how many were denied. Denied callers retry on time. */
-function stampede(client: Partial<DecideRequest>) {
+function stampede(client: Partial<HoldPolicy>) {
   const decider = createDecider([RULE]);
   const agenda = new Agenda();
   const held = new Map<HeldCall, number>();
@@ -30,7 +30,7 @@ function stampede(client: Partial<DecideRequest>) {
     agenda.at(agenda.nowMs + decision.denial.waitMs, () => call(agent));
   };
   const call = (agent: number): void => {
-    const given = { call: createCall({ agent: `a${agent}` }), maxHoldMs: 60_000, ...client };
+    const given = { call: createCall({ agent: `a${agent}` }), hold: { maxHoldMs: 60_000, ...client } };
     next(agent, decider.decide(tokenRequest(1, agent, given), agenda.nowMs));
   };
   for (let agent = 0; agent < AGENTS; agent++) agenda.at(agent, () => call(agent));
@@ -43,7 +43,7 @@ function stampede(client: Partial<DecideRequest>) {
 
 describe('a thousand agents that start in the same second', () => {
   it('are held and never denied where they announce a deadline, and are done in 10 s', () => {
-    const { allowedMs, denials } = stampede({ isPatient: true, isHeldFirst: true });
+    const { allowedMs, denials } = stampede({ hasKnownTimeout: true, prefersHold: true });
     expect(denials).toBe(0);
     expect(allowedMs).toHaveLength(AGENTS);
     expect(allowedMs.at(-1)).toBeLessThanOrEqual(10_000);

@@ -37,7 +37,7 @@ function play(limits: readonly Limit[], parties: readonly Party[]): number[] {
     ({ needs, weight = 1 }, at): DecideRequest => ({
       call: createCall({ agent: String(at) }),
       metering: 'complete',
-      maxHoldMs: 60_000,
+      hold: { maxHoldMs: 60_000 },
       cost: costOf(Object.fromEntries(needs.map(({ unit }) => [unit, 1]))),
       callerHash: () => at,
       weightUnder: () => weight,

@@ -95,7 +95,13 @@ class World {
   ask(call: Call): boolean {
     const number = ++this.#calls;
     const decision = this.decider.decide(
-      { call, cost: COST, metering: 'complete', maxHoldMs: 0, callerHash: () => hashString(`${number}`) },
+      {
+        call,
+        cost: COST,
+        metering: 'complete',
+        hold: { maxHoldMs: 0 },
+        callerHash: () => hashString(`${number}`),
+      },
       this.nowMs,
     );
     if (decision.kind === 'allow') this.decider.settle(decision.reservation, undefined, this.nowMs);

@@ -33,7 +33,7 @@ class Process {
   /** How many of these calls are allowed. */
   allowed(calls: number, by: { agent?: string; session?: string } = {}): number {
     const cost = costOf({ Requests: 1, Sessions: 1 });
-    const request = { call: createCall(by), cost, maxHoldMs: 0, callerHash: () => 0 };
+    const request = { call: createCall(by), cost, hold: { maxHoldMs: 0 }, callerHash: () => 0 };
     const decisions = Array.from({ length: calls }, () =>
       this.#decider.decide({ ...request, metering: 'complete' }, 0),
     );

@@ -15,7 +15,7 @@ const REQUEST = {
   call: createCall(),
   cost: costOf({ USD: 1 }),
   metering: 'complete',
-  maxHoldMs: 0,
+  hold: { maxHoldMs: 0 },
   callerHash: () => 0,
 } as const;
 

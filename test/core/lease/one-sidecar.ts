@@ -60,7 +60,7 @@ export class OneSidecar {
     rules: LimitRule | readonly LimitRule[],
     cost: Partial<Record<Unit, number>>,
     maxHoldMs = 0,
-    isHeldFirst = false,
+    prefersHold = false,
   ): number {
     return this.client.reserve(
       {
@@ -68,7 +68,7 @@ export class OneSidecar {
         call: this.call,
         metering: 'complete',
         maxHoldMs,
-        isHeldFirst,
+        prefersHold,
         callerHash: 1,
         cost: Array.from(costOf(cost)),
       },

@@ -154,9 +154,7 @@ export class SharedWorld {
       call,
       cost: costOf({ [unit]: units }),
       metering: 'complete',
-      maxHoldMs: 60_000,
-      isPatient: isHeldFirst,
-      isHeldFirst,
+      hold: { maxHoldMs: 60_000, hasKnownTimeout: isHeldFirst, prefersHold: isHeldFirst },
       callerHash: () => hash,
     } as const;
     sidecar.call(request, ({ reason, denial, hasAsked, end }) => {

@@ -66,8 +66,8 @@ const ask: fc.Arbitrary<ReserveRequest> = fc.record({
   output: fc.option(output, { nil: undefined }),
   metering: fc.constantFrom('complete', 'without-price', 'unreadable'),
   maxHoldMs: uint32,
-  isPatient: fc.boolean(),
-  isHeldFirst: fc.boolean(),
+  hasKnownTimeout: fc.boolean(),
+  prefersHold: fc.boolean(),
   callerHash: uint32,
   isRunning: fc.boolean(),
 });

@@ -46,7 +46,7 @@ function request(...tools: string[]): { readonly results: CallsResult[] } {
     call: createCall({ kind: 'Tool', tool, toolNames: [tool], args: { secret: 1 } }),
     cost: createToolCost({ learnedMs: 0, strictMs: 0 }),
     metering: 'complete' as const,
-    maxHoldMs: 0,
+    hold: { maxHoldMs: 0 },
     ...REPEATABLE,
   }));
   context.submit(requests, (result) => results.push(result));

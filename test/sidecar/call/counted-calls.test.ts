@@ -25,7 +25,7 @@ function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
   governor.apply(planOf({ limits }));
   const start = (call: Call, maxHoldMs = 0) => {
     const state: { allowed?: AllowedCall | undefined } = {};
-    const pending = submit([{ ...requestOf(call), maxHoldMs, ...REPEATABLE }], (result) => {
+    const pending = submit([{ ...requestOf(call), hold: { maxHoldMs }, ...REPEATABLE }], (result) => {
       if (result.kind === 'allowed') [state.allowed] = result.allowed;
     });
     return Object.assign(state, { pending });

@@ -38,7 +38,7 @@ function ask(...rules: readonly LimitRule[]) {
     call: createCall(),
     cost: costOf({ Requests: 1, Concurrency: 1 }),
     metering: 'complete',
-    maxHoldMs: 60_000,
+    hold: { maxHoldMs: 60_000 },
     callerHash: () => 0,
   } as const;
   const decided: [FinalDecision, Waited][] = [];

@@ -98,7 +98,7 @@ function requestOf(amount: number, user = 'ada'): DecideRequest {
     call: createCall({ user }),
     cost: costOf({ TotalTokens: amount }, {}),
     metering: 'complete',
-    maxHoldMs: 0,
+    hold: { maxHoldMs: 0 },
     callerHash: () => 0,
   };
 }
@@ -243,7 +243,7 @@ describe('a budget that several processes spend', () => {
     const [first, second] = [new Process(rules), new Process(rules)];
     const running = first.call(90) ?? -1;
     const decided = new Promise<string>((resolve) => {
-      const request = { ...requestOf(50), maxHoldMs: 60_000, isPatient: true };
+      const request = { ...requestOf(50), hold: { maxHoldMs: 60_000, hasKnownTimeout: true } };
       const hold = second.governor.decide(request, ({ kind }) => resolve(kind));
       expect(hold).toHaveProperty('giveUp');
     });
@@ -258,7 +258,7 @@ describe('a budget that several processes spend', () => {
     const [first, second] = [new Process([day]), new Process([all, day])];
     const running = second.call(90, 'grace') ?? -1;
     const decided: string[] = [];
-    const request = { ...requestOf(50), maxHoldMs: 60_000, isPatient: true };
+    const request = { ...requestOf(50), hold: { maxHoldMs: 60_000, hasKnownTimeout: true } };
     second.governor.decide(request, ({ kind }) => void decided.push(kind));
     clock.advance(5_000);
     vi.advanceTimersByTime(5_000);

@@ -19,7 +19,7 @@ function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
         const call = admission.calls.find(({ request }) => matchesTool(['deploy'], request.call.toolNames));
         const forMs = opensMs - nowMs();
         if (call === undefined || forMs <= 0) return undefined;
-        return forMs > admission.deadline.leftForRule(call.request)
+        return forMs > admission.deadline.leftForRule(call.request.hold)
           ? { kind: 'deny', call, denial: CLOSED }
           : { kind: 'wait', call, waitsFor: 'rule', forMs };
       },
@@ -36,7 +36,11 @@ function startWindow(spec: object = { restrictedTools: ['other'] }) {
   const results: string[] = [];
   const send = (tools: string[], maxHoldMs = 15_000) =>
     submit(
-      tools.map((tool) => ({ ...requestOf(arriving(tool)), ...REPEATABLE, maxHoldMs, isHeldFirst: true })),
+      tools.map((tool) => ({
+        ...requestOf(arriving(tool)),
+        ...REPEATABLE,
+        hold: { maxHoldMs, prefersHold: true },
+      })),
       (result) => {
         const what = result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason;
         results.push(`${what} at ${Math.round(clock.nowMs() / 1_000)}`);

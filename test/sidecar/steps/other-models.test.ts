@@ -235,7 +235,7 @@ describe('the limits of a fallback', () => {
       model: 'small',
       delegation: { payers: [payer], depth: 1 },
     } as const;
-    const request = { ...requestOf(call), ...REPEATABLE, cost: createRequestCost(), maxHoldMs: 0 };
+    const request = { ...requestOf(call), ...REPEATABLE, cost: createRequestCost(), hold: { maxHoldMs: 0 } };
     const otherModels = [{ ...request, role: 'fallback', call: { ...call, model: 'large' } } as const];
     const results: string[] = [];
     for (const _ of [1, 2])

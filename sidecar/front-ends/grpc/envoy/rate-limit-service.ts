@@ -7,6 +7,7 @@ import { windowSecondsOf } from '../../../../core/bucket/bucket-shape.ts';
 import type { Call } from '../../../../core/call/call.ts';
 import { NO_COST } from '../../../../core/call/cost.ts';
 import type { Chain } from '../../../../core/chain/chain.ts';
+import { NO_HOLD } from '../../../../core/chain/hold-policy.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { countedViolations, limitName } from '../../../../core/denial/violation.ts';
 import { RecentTable } from '../../../../core/runaways/recent-table.ts';
@@ -139,7 +140,7 @@ class RateLimitRpc {
     const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
     const admission = new Admission(this.#context);
     admission.submit({
-      requests: [{ ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) }],
+      requests: [{ ...wanted, toRepeatable, hold: { maxHoldMs: holdBoundMs(timeoutMs) } }],
       decided: (result) => {
         if (result.kind === 'denied') this.#sendDenial(result.recorded);
         else for (const allowed of result.allowed) this.#allow(allowed, use);
@@ -161,7 +162,7 @@ class RateLimitRpc {
    */
   #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
     const { governor, admissions } = this.#context;
-    const request = { ...wanted, maxHoldMs: 0 };
+    const request = { ...wanted, hold: NO_HOLD };
     const preview = admissions.preview(request);
     const hasTokens = use.usage !== undefined;
     const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);

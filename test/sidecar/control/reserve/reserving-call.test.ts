@@ -45,7 +45,7 @@ it('reserves again at an owner whose grant has waited for that of another one', 
       call: createCall(),
       cost: costOf({ Requests: 1 }),
       metering: 'complete',
-      maxHoldMs: 30_000,
+      hold: { maxHoldMs: 30_000 },
       callerHash: () => 1,
     },
     parts: [quick, slow].map(({ shardClient }) => ({ shardClient, rules: [rule] })),
@@ -72,13 +72,12 @@ it('reports to the owner that a denied call of its client is lost', () => {
       call: createCall(),
       cost: costOf({ Requests: 1 }),
       metering: 'complete',
-      maxHoldMs: 30_000,
-      isHeldFirst: true,
+      hold: { maxHoldMs: 30_000, prefersHold: true },
       callerHash: () => 1,
     },
     parts: [{ shardClient, rules: [rule] }],
     answered: () => undefined,
     ended: () => undefined,
   });
-  expect(wanted).toMatchObject([{ isHeldFirst: true }]);
+  expect(wanted).toMatchObject([{ prefersHold: true }]);
 });

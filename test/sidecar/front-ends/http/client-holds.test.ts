@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { longestWaitMs } from '../../../../core/chain/decide-request.ts';
+import { longestWaitMs } from '../../../../core/chain/hold-policy.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { untilHeld } from './books.ts';
@@ -15,9 +15,9 @@ describe('how long a call may be held', () => {
       true,
     ],
     ['as long as the table of clients says', {}, 60_000, true],
-  ])('is %s', (_, headers, maxHoldMs, isPatient) => {
+  ])('is %s', (_, headers, maxHoldMs, hasKnownTimeout) => {
     const given = new Map(Object.entries({ 'user-agent': 'codex_exec/0.177.3', ...headers }));
-    expect(holdOf(service, given)).toMatchObject({ maxHoldMs, isPatient });
+    expect(holdOf(service, given)).toMatchObject({ maxHoldMs, hasKnownTimeout });
   });
 
   it.each([
@@ -32,7 +32,7 @@ describe('how long a call may be held', () => {
 
   it('is what the limit says for an unknown client', () => {
     const unknown = new Map([['user-agent', 'curl/8']]);
-    expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, isPatient: false });
+    expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, hasKnownTimeout: false });
   });
 });
 

@@ -11,7 +11,12 @@ it('a key without a bucket of its own is shown what the keys that share one have
   governor.apply({ revision: 1, rules: [createRule({ per: ['session', 'model'], shape })], tools: [] });
   for (let n = 0; n < 5; n++) {
     const call = createCall({ agent: WORKLOAD.agent, session: `s-${n}`, model: 'm' });
-    const request = { call, cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 0 } as const;
+    const request = {
+      call,
+      cost: costOf({ Requests: 1 }),
+      metering: 'complete',
+      hold: { maxHoldMs: 0 },
+    } as const;
     governor.decide({ ...request, callerHash: () => n }, () => undefined);
   }
   const shown = (session: string): LimitsView['limits'] => {

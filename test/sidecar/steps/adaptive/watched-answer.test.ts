@@ -18,7 +18,7 @@ describe('streams of events that begin at once and then say nothing', () => {
     const [call, cost] = [createCall({ kind: 'HTTP' }), costOf({ Requests: 1 })];
     for (let opened = 0; opened < 10; opened++) {
       const { chain } = decider.resume(
-        { call, cost, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 },
+        { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 0 },
         0,
       );
       const answer = WatchedAnswer.of(

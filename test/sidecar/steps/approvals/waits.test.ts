@@ -38,7 +38,7 @@ function startGate(spec: object) {
   governor.apply(planOf(spec));
   const results: [string, number][] = [];
   const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')) =>
-    submit([{ ...requestOf(call), ...hold, ...REPEATABLE }], (result) =>
+    submit([{ ...requestOf(call), hold, ...REPEATABLE }], (result) =>
       results.push([
         result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason,
         clock.nowMs() / 1_000,
@@ -97,7 +97,7 @@ it('after a late approval a call is still held for its limits, until its time is
 
 it('two equal calls of one request pass after two approvals, and ask nothing meanwhile', async () => {
   const { submit, keeper, pass, approve } = startGate(PAYMENTS);
-  const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
+  const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const results: string[] = [];
   submit([request, request], ({ kind }) => results.push(kind));
   await pass(1);
@@ -114,7 +114,7 @@ it('two equal calls of one request pass after two approvals, and ask nothing mea
 /** A gate at which a batch of `count` equal calls got `approvals`, too few, and was denied. */
 async function afterDeniedBatch(call: Call, count: number, approvals: number) {
   const gate = startGate(PAYMENTS);
-  const batch = Array(count).fill({ ...requestOf(call), ...MCP_HOLD, ...REPEATABLE });
+  const batch = Array(count).fill({ ...requestOf(call), hold: MCP_HOLD, ...REPEATABLE });
   const kinds: string[] = [];
   const sendBatch = () => gate.submit(batch, ({ kind }) => kinds.push(kind));
   sendBatch();
@@ -158,7 +158,7 @@ it('three equal tool calls of an answer do not pass with two approvals', async (
 
 it('an equal call of another request does not get an approval that a batch has taken', async () => {
   const { submit, send, pass, results } = await afterDeniedBatch(arriving('pay'), 3, 2);
-  const request = { ...requestOf(arriving('pay')), ...MCP_HOLD, ...REPEATABLE };
+  const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const allowed: number[] = [];
   submit([request, request], (result) => allowed.push(result.kind === 'allowed' ? 2 : 0));
   send(MCP_HOLD);
@@ -280,7 +280,7 @@ it('an approval for a budget does not approve a tool call of an answer under a l
 
 it('calls that have not heard of their question hear at once when an equal call takes its approval', async () => {
   const { send, pass, approve, results } = startGate(PAYMENTS);
-  const impatient = { ...MCP_HOLD, maxHoldMs: 0, personWaitMs: 0 };
+  const impatient = { ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 };
   send(impatient);
   await pass(1);
   await approve();
@@ -294,7 +294,7 @@ it('a call that joins an open question gets its verdict without waiting for the 
   const { send, pass, results } = startGate(PAYMENTS);
   send(MCP_HOLD);
   await pass(1);
-  send({ ...MCP_HOLD, maxHoldMs: 0, personWaitMs: 0 });
+  send({ ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 });
   await pass(0);
   expect(results).toEqual([['APPROVAL_PENDING', 1]]);
 });
