@@ -5,14 +5,14 @@ import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
-import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { BudgetShares } from '../../core/lease/owner/share-size.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
+import { OWNER_TUNING } from '../../core/lease/owner/tuning.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
-import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
+import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
@@ -179,12 +179,12 @@ export class OwnedShard {
       if (result.outcome === 'pending') {
         // Its period may have ended a moment ago.
         this.#owner.wake(nowMs, wallMs);
-        result = this.#owner.changeBudget(action, nowMs < startMs + SLOW_RECALL_MS, nowMs);
+        result = this.#owner.changeBudget(action, nowMs < startMs + OWNER_TUNING.recall.slowWaitMs, nowMs);
         this.#flushSoon();
       }
       if (isDone(result) ? this.#owner.isBudgetSaved(action.bucket, nowMs) : result.outcome !== 'pending')
         return result;
-      if (nowMs > startMs + 2 * SLOW_RECALL_MS) break;
+      if (nowMs > startMs + 2 * OWNER_TUNING.recall.slowWaitMs) break;
       await pause(ACTION_POLL_MS, undefined, { ref: false });
     }
     return { outcome: 'pending' };

@@ -5,7 +5,7 @@
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 
-import { LEASE_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
+import { LEASE_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { KEY_PREFIX, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';

@@ -6,7 +6,7 @@ import type { FinalDecision } from '../../core/decide/decision.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import { GRANT_MS } from '../../core/lease/protocol/clocks.ts';
+import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
 import type { Waited } from './waited.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { GRANT_MS } from '../../core/lease/protocol/clocks.ts';
+import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { memberKey } from '../../operator/membership/cluster-layout.ts';

@@ -1,23 +1,21 @@
-// Divides one half of a rate into fallback allowances, and tracks which sidecars may be using theirs. Invariants:
-// - An allowance grows only by what is free of that half. A reduction frees nothing until it is acknowledged.
-// - A sidecar counts as disconnected before its answer expires, so before it uses its allowance.
+// Divides one half of a rate into fallback allowances, and tracks which sidecars may be using theirs.
+//
+//   sum of all allowances + those of missing sidecars ≤ 1/2
+//   inUse = sum of the allowances of disconnected sidecars
+//
+// The owner cannot know which of its unacknowledged answers a sidecar has applied, so it assumes the worst of them. The
+// sidecar has the largest allowance in any of them, and it is disconnected as soon as the first is about to expire.
+//
+// Example: A has the whole half, and B joins. Answers are valid for 10 s.
+//
+//   0 s   an answer reduces A to 1/4     A 1/2   B 0     inUse 0
+//   1 s   A acknowledges it              A 1/4   B 0     inUse 0
+//   2 s   B gets an answer               A 1/4   B 1/4   inUse 0
+//   8 s   A has been silent since        A 1/4   B 1/4   inUse 1/4     A starts to refill at 10 s
 
+import { DISCONNECTED_AFTER, DISCONNECTION_STEP_MS, HALF_OF_RATE, ROUNDING } from '../protocol/safety.ts';
 import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
-
-/** One half of a rate is divided equally among the sidecars, and the other half by their use. */
-export const HALF_OF_RATE = 0.5;
-
-/** The tolerance for floating-point sums of allowances. */
-export const ROUNDING = 1e-9;
-
-/** The owner sets an allowance aside after this fraction of the answer's validity, so before the sidecar uses it. */
-const EARLIER = 0.8;
-/** The most unacknowledged answers that are tracked separately. Further ones are merged. */
-const MAX_SENT = 32;
-
-/** Disconnections are detected and grouped in steps of this length: thousands of sidecars may disconnect at once. */
-const STEP_MS = 50;
 
 /** An answer that the sidecar may have. It does not use the allowance before `untilMs`. */
 type SentAnswer = { readonly number: number; readonly allowance: number; readonly untilMs: number };
@@ -34,15 +32,21 @@ type Entry = {
 
 /** Sidecar ids are any strings that the owner chooses. */
 export class AllowanceTable {
+  readonly #maxUnacknowledged: number;
   readonly #entries = new Map<string, Entry>();
   readonly #disconnectedSinceMs = new Map<string, number>();
-  /** The allowances of disconnected sidecars, summed by the time of disconnection. */
+  /** The allowances of disconnected sidecars, summed by the step in which they disconnected. */
   readonly #inUseSums = new Map<number, AllowanceInUse>();
   /** Caches `inUse` until the next change. */
   #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
   /** No answer expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
+
+  /** Answers beyond `maxUnacknowledged` are merged, to bound the memory of a sidecar that never acknowledges any. */
+  constructor(maxUnacknowledged: number) {
+    this.#maxUnacknowledged = maxUnacknowledged;
+  }
 
   /** The allowances of disconnected sidecars, as of the last `sweep`. The same object until something changes. */
   get inUse(): AllowancesInUse {
@@ -80,12 +84,13 @@ export class AllowanceTable {
     this.#entries.set(id, entry);
     if (session < entry.session) return;
     if (session > entry.session) {
+      // The answers of earlier sessions are void. What the sidecar reports takes their place.
       entry.session = session;
       entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, allowance, untilMs: sinceMs }];
     }
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
     const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
-    const isDisconnected = this.#check(id, entry, nowMs);
+    const isDisconnected = this.#updateDisconnected(id, entry, nowMs);
     // A disconnected sidecar may still use its larger allowance, so no other may get it.
     if (!isDisconnected || largest > entry.allowance) this.#setAllowance(id, entry, largest);
   }
@@ -103,30 +108,30 @@ export class AllowanceTable {
   }
 
   /** Records and returns an answer with the allowance that `grow` has just returned. */
-  answer(id: string, allowance: number, goodMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
+  answer(id: string, allowance: number, validityMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
     // A merged answer has the larger allowance and the earlier end, so too little is never set aside.
-    const joined = entry.sent.length < MAX_SENT ? undefined : entry.sent.pop();
+    const merged = entry.sent.length < this.#maxUnacknowledged ? undefined : entry.sent.pop();
     const untilMs = Math.min(
-      nowMs + Math.floor(EARLIER * goodMs),
-      joined?.untilMs ?? Number.POSITIVE_INFINITY,
+      nowMs + Math.floor(DISCONNECTED_AFTER * validityMs),
+      merged?.untilMs ?? Number.POSITIVE_INFINITY,
     );
     entry.sent.push({
       number: entry.answered,
-      allowance: Math.max(allowance, joined?.allowance ?? 0),
+      allowance: Math.max(allowance, merged?.allowance ?? 0),
       untilMs,
     });
     this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
-    return { session: entry.session, number: entry.answered, part: allowance, goodMs };
+    return { session: entry.session, number: entry.answered, part: allowance, goodMs: validityMs };
   }
 
   /** Marks the sidecars whose answers have expired as disconnected. */
   sweep(nowMs: number): void {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
-    for (const [id, entry] of this.#entries) this.#check(id, entry, nowMs);
-    this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + STEP_MS);
+    for (const [id, entry] of this.#entries) this.#updateDisconnected(id, entry, nowMs);
+    this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + DISCONNECTION_STEP_MS);
   }
 
   remove(id: string): void {
@@ -138,17 +143,18 @@ export class AllowanceTable {
 
   #entryOf(id: string): Entry {
     const entry = this.#entries.get(id);
-    if (entry === undefined) throw new Error('a sidecar that has not reported has no allowance');
+    if (entry === undefined) throw new Error(`sidecar ${id} has no allowance: it has not reported`);
     return entry;
   }
 
   /** Updates whether the sidecar counts as disconnected, and returns that. */
-  #check(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
+  #updateDisconnected(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
     const isDisconnected = untilMs <= nowMs;
     if (!isDisconnected) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
     if (isDisconnected === this.#disconnectedSinceMs.has(id)) return isDisconnected;
-    if (isDisconnected) this.#disconnectedSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
+    if (isDisconnected)
+      this.#disconnectedSinceMs.set(id, DISCONNECTION_STEP_MS * Math.floor(untilMs / DISCONNECTION_STEP_MS));
     this.#addInUse(id, isDisconnected ? allowance : -allowance);
     if (!isDisconnected) this.#disconnectedSinceMs.delete(id);
     return isDisconnected;

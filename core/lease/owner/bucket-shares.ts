@@ -1,18 +1,25 @@
-// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned. Invariants:
-// - A unit leaves the owner's bucket before it is leased. `LeaseGranter` decides how many do.
-// - Units that a sidecar may have spent never return to the bucket.
-// - `leased` is the sum over all accounts, and none of them is negative.
+// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned. For each account:
+//
+//   leased = (leasedTotal - report.leasedTotal) + report.level
+//            leases in transit                    what the sidecar last reported to hold
+//
+// A connected sidecar can spend at most `leased`, and the bucket's `leased` is the sum over all accounts. A unit is
+// charged to `FreeUnits` before it is leased. It returns there only if the sidecar certainly has not spent it.
+//
+// Example: a full bucket of 600, without refill.
+//
+//   the owner leases 100                                  free 500   leased 100
+//   the sidecar spends 30, and reports a level of 70      free 500   leased  70
+//   the owner leases 30 more, and the reply is lost       free 470   leased 100
+//   the sidecar reports from a new session                free 500   leased  70
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
-import {
-  type ShareAnswer,
-  type ShareReport,
-  spentOf,
-  UNREPORTED_FRACTION,
-} from '../protocol/share-messages.ts';
+import { BUDGET_MARGIN_MS, UNREPORTED_FRACTION } from '../protocol/safety.ts';
+import { type ShareAnswer, type ShareReport, spentOf } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
+import { FadingSum } from './fading-sum.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { isResumed, type SidecarDeath } from './held-share.ts';
@@ -24,17 +31,9 @@ import {
   NOT_DENIED,
   type ShareAccount,
 } from './lease-granter.ts';
-import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
+import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import type { PartySources } from './parties.ts';
-import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { mostLeasedUnits, toHourlyUse } from './share-size.ts';
-
-/** A call can get a refund for at least this long after it was allowed. */
-const REFUND_MS = 60_000;
-
-/** A sidecar spends a budget unreported only 2 s after it counts as disconnected. This is that, less clock drift. */
-const BUDGET_MARGIN_MS = 1_900;
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
@@ -42,38 +41,37 @@ export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: num
 /** Sidecar ids are any strings that the owner chooses. */
 export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
-  readonly of: LimitShares;
+  readonly limitShares: LimitShares;
   readonly granter: LeaseGranter;
-  readonly #accounts = new Map<string, ShareAccount>();
+  readonly inheritance: Inheritance;
   /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
-  readonly allowances = new AllowanceTable();
-  readonly #leases = new OldLeases();
-  /** By how much the burst has fallen since each sidecar's last report. It has frozen as much of its share. */
-  readonly #fallen = new Map<string, number>();
+  readonly allowances: AllowanceTable;
+  readonly #accounts = new Map<string, ShareAccount>();
+  readonly #oldLeases = new OldLeases();
+  readonly #openedMs: number;
   #headroom: Headroom;
-  /** Units that all sidecars together may still spend. */
   #leased = 0;
-  readonly #begunMs: number;
-  readonly #inheritance: Inheritance;
   /** The sum of the allowances by use that sidecars have reported from earlier owners. */
   #inheritedByUse = 0;
-  /** The sum of the allowances that may be in use, as last set aside. */
+  /** `#allowancesInUse` as of the last `#updateFree`. */
   #allowancesAside = 0;
   /** The current period of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
-  constructor(of: LimitShares, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
-    this.granter = new LeaseGranter(this, weightOf);
-    this.of = of;
+  constructor(limitShares: LimitShares, free: FreeUnits, nowMs: number) {
+    this.limitShares = limitShares;
     this.free = free;
-    this.#begunMs = nowMs;
+    this.granter = new LeaseGranter(this);
+    this.allowances = new AllowanceTable(limitShares.owner.tuning.shares.maxUnacknowledged);
+    this.#openedMs = nowMs;
     this.#period = { endMs: free.periodEndMs, sinceMs: Number.NEGATIVE_INFINITY };
     this.#headroom = this.#createHeadroom(nowMs);
     free.refill(nowMs);
-    const lost = of.unitsIn(free.limit, of.lostUnits(nowMs));
-    this.#inheritance = new Inheritance(Math.max(0, free.room - lost));
-    free.take(Math.min(lost - free.room, free.level));
-    this.#update(0, nowMs);
+    // A dead sidecar may have spent from this key without the owner ever seeing it.
+    const lost = limitShares.scaledTo(free.limit, limitShares.lostUnits(nowMs));
+    this.inheritance = new Inheritance(Math.max(0, free.room - lost));
+    free.charge(Math.min(lost - free.room, free.level));
+    this.#updateFree(0, nowMs);
   }
 
   get accounts(): ReadonlyMap<string, ShareAccount> {
@@ -84,8 +82,8 @@ export class BucketShares implements BucketStatus {
     return this.#leased;
   }
 
-  get missingAllowances(): number {
-    return this.of.missingAllowances(this.#inheritedByUse);
+  get missingByUse(): number {
+    return this.limitShares.missingByUse(this.#inheritedByUse);
   }
 
   get left(): number {
@@ -93,14 +91,14 @@ export class BucketShares implements BucketStatus {
   }
 
   allowanceOf(id: string): number {
-    return this.of.allowances.allowanceOf(id) + this.allowances.allowanceOf(id);
+    return this.limitShares.allowances.allowanceOf(id) + this.allowances.allowanceOf(id);
   }
 
   isDisconnected(id: string): boolean {
     return this.allowances.inUseOf(id) !== undefined;
   }
 
-  /** Is less than half of the limit in use, both of its rate and of its burst? */
+  /** True if less than half of the limit is in use, both of its rate and of its burst. */
   isCalm(nowMs: number): boolean {
     this.free.refill(nowMs);
     return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
@@ -110,21 +108,23 @@ export class BucketShares implements BucketStatus {
   holdingOf(id: string, nowMs: number): Holding | undefined {
     const account = this.#accounts.get(id);
     if (account === undefined) return undefined;
-    const limit = this.#limit;
-    const part = { milliPerS: Math.floor(1e6 * this.allowanceOf(id) * limit.perMs), burst: account.leased };
-    return { part, demandMilliPerS: Math.round((1e6 * account.use.units(limit, nowMs)) / memoryMsOf(limit)) };
+    const { memoryMs } = this.granter;
+    return {
+      part: { milliPerS: Math.floor(1e6 * this.allowanceOf(id) * this.#limit.perMs), burst: account.leased },
+      demandMilliPerS: Math.round((1e6 * account.recentUse.valueAt(memoryMs, nowMs)) / memoryMs),
+    };
   }
 
-  /** Follows an edit of the rule. Returns whether the bucket's numbers have changed. */
+  /** Applies an edit of the rule. Returns whether the bucket's numbers have changed. */
   reshape(nowMs: number): boolean {
     const { burst, perMs } = this.#limit;
-    this.free.follow();
+    this.free.reshape();
     if (burst === this.#limit.burst && perMs === this.#limit.perMs) return false;
-    for (const id of this.#accounts.keys())
-      this.#fallen.set(id, Math.max(0, (this.#fallen.get(id) ?? 0) + burst - this.#limit.burst));
+    for (const account of this.#accounts.values())
+      account.frozen = Math.max(0, account.frozen + burst - this.#limit.burst);
     this.#headroom = this.#createHeadroom(nowMs);
     this.granter.endRounds();
-    this.#update(0, nowMs);
+    this.#updateFree(0, nowMs);
     return true;
   }
 
@@ -138,40 +138,40 @@ export class BucketShares implements BucketStatus {
     }
     // The last report of the earlier share has not arrived, so its units may have been spent.
     if (report.bucket > number) this.gone(id, 'permanent', nowMs);
-    this.#refill(nowMs);
-    const account = this.#accounts.get(id) ?? this.#join(id, report, nowMs);
+    this.#advance(nowMs);
+    const account = this.#accounts.get(id) ?? this.#openAccount(id, report, nowMs);
     // A late report of an earlier session would set the totals back.
     if (report.session < account.report.session) return 0;
-    this.of.countReport(nowMs);
+    this.limitShares.countReport(nowMs);
     this.granter.reported(id, nowMs);
-    return this.#count(account, report, nowMs);
+    return this.#applyReport(account, report, nowMs);
   }
 
   /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
   grantLease(id: string, nowMs: number): void {
     const account = this.#accounts.get(id);
     if (account === undefined) return;
-    this.#refill(nowMs);
+    this.#advance(nowMs);
     const units = this.granter.grantLease(account, nowMs);
     if (units === 0) return;
-    this.free.take(units);
+    this.free.charge(units);
     account.leasedTotal += units;
     this.#setLeased(account, account.leased + units);
-    this.#update(0, nowMs);
+    this.#updateFree(0, nowMs);
   }
 
   /** Builds the next answer to the sidecar; undefined if it has no share. */
   answer(id: string, nowMs: number): ShareAnswer | undefined {
     const account = this.#accounts.get(id);
     if (account === undefined) return undefined;
-    this.#refill(nowMs);
+    this.#advance(nowMs);
     const { report, denied } = account;
     account.denied = NOT_DENIED;
-    const goodMs = this.of.goodMs(report.isIdle);
+    const validityMs = this.limitShares.validityMs(report.isIdle);
     const { session, number, part } = this.allowances.answer(
       id,
       this.granter.grow(account, nowMs),
-      goodMs,
+      validityMs,
       nowMs,
     );
     return {
@@ -179,7 +179,7 @@ export class BucketShares implements BucketStatus {
       session,
       number,
       part,
-      goodMs,
+      goodMs: validityMs,
       asOf: report.seq,
       leasedTotal: account.leasedTotal,
       share: this.granter.targetShare(account, nowMs),
@@ -192,43 +192,40 @@ export class BucketShares implements BucketStatus {
     };
   }
 
-  /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.beforeRequest`. */
+  /** Call this before a reserve request of the sidecar is decided. See {@link LeaseGranter.beforeRequest}. */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
-    this.#refill(nowMs);
-    this.of.countReport(nowMs);
+    this.#advance(nowMs);
+    this.limitShares.countReport(nowMs);
     return this.granter.beforeRequest(id, units, nowMs);
   }
 
   /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
   addOldLease(id: string, part: BucketPart, nowMs: number): void {
-    this.#leases.add(id, part, nowMs);
-    this.#update(0, nowMs);
+    this.#oldLeases.add(id, part, nowMs);
+    this.#updateFree(0, nowMs);
   }
 
   /** Charges units that may have been spent and will never be reported. */
   charge(units: number, nowMs: number): void {
     this.free.refill(nowMs);
-    this.free.take(units);
+    this.free.charge(units);
   }
 
-  /** Sets aside the allowances of sidecars that are now disconnected. Call it several times a second. */
+  /** Sets aside the allowances of sidecars that are now disconnected. Call it every DISCONNECTION_SWEEP_MS. */
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
-    if (this.#leases.sweep(nowMs)) this.#update(0, nowMs);
-    // There are thousands of buckets, and nearly all of them are unchanged.
+    if (this.#oldLeases.sweep(nowMs)) this.#updateFree(0, nowMs);
+    // There are thousands of buckets, and nearly all of them are unchanged. Every decision advances its own bucket
+    // first, except that of a queued call.
     const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
-    if (
-      isNewPeriod ||
-      this.#allowancesInUse !== this.#allowancesAside ||
-      (this.#allowancesAside > 0 && this.free.isAwaited)
-    )
-      this.#refill(nowMs);
+    const isAwaited = this.#allowancesAside > 0 && this.free.isAwaited;
+    if (isNewPeriod || isAwaited || this.#allowancesInUse !== this.#allowancesAside) this.#advance(nowMs);
   }
 
   /** Closes these accounts if they hold nothing that new ones would lack. Returns whether it did. */
   close(nowMs: number): boolean {
-    if (this.#accounts.size > 0 || !this.#leases.isEmpty) return false;
-    this.#refill(nowMs);
+    if (this.#accounts.size > 0 || !this.#oldLeases.isEmpty) return false;
+    this.#advance(nowMs);
     // New accounts would forget what is set aside, unless the bucket is full anyway.
     if (this.#allowancesAside > 0 && this.free.room > 0) return false;
     this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
@@ -239,17 +236,17 @@ export class BucketShares implements BucketStatus {
   gone(id: string, death: SidecarDeath, nowMs: number): number {
     const account = this.#accounts.get(id);
     if (account === undefined) return 0;
-    this.#refill(nowMs);
+    this.#advance(nowMs);
     const inUse = this.allowances.inUseOf(id);
+    // It may have spent all that its allowance refilled, and will never report that.
     if (inUse !== undefined)
-      // It may have spent all that its allowance refilled, and will never report that.
-      this.free.take(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
+      this.free.charge(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
     // A process that resumes the share will spend it. Units that were returned too would be spent twice.
     const mayResume = isResumed(account.report, death);
     const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
     const lost = mayResume ? 0 : account.leased - returned;
-    this.#remove(account, nowMs);
-    this.#update(returned, nowMs);
+    this.#closeAccount(account, nowMs);
+    this.#updateFree(returned, nowMs);
     return lost;
   }
 
@@ -257,12 +254,156 @@ export class BucketShares implements BucketStatus {
     return this.free.limit;
   }
 
-  get #missingAllowances(): number {
-    return this.of.missingEqual + this.missingAllowances;
+  /** The most that missing sidecars can have of this bucket's rate. */
+  get #missingAllowance(): number {
+    return this.limitShares.missingEqual + this.missingByUse;
   }
 
+  /** The fraction of the rate that disconnected and missing sidecars may be refilling. */
   get #allowancesInUse(): number {
-    return this.of.allowances.inUse.allowance + this.allowances.inUse.allowance + this.#missingAllowances;
+    return (
+      this.limitShares.allowances.inUse.allowance + this.allowances.inUse.allowance + this.#missingAllowance
+    );
+  }
+
+  /** Brings the bucket to `nowMs`. Everything that reads or spends the free units calls this first. */
+  #advance(nowMs: number): void {
+    this.limitShares.allowances.sweep(nowMs);
+    this.allowances.sweep(nowMs);
+    this.free.refill(nowMs);
+    if (this.#allowancesAside + this.#allowancesInUse > 0) this.#updateFree(0, nowMs);
+    if (this.free.periodEndMs !== this.#period.endMs) {
+      // Sidecars may spend their shares of a budget in the new period, so charge them again.
+      this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
+      if (!this.free.isPeriodMoved) this.free.charge(this.#leased);
+    }
+    this.#headroom.record(this.free.room, nowMs);
+  }
+
+  /** Tells `FreeUnits` what sidecars have. All missing sidecars together count as one that is disconnected. */
+  #updateFree(returned: number, nowMs: number): void {
+    const allowance = this.#missingAllowance;
+    const sinceMs = this.limitShares.missingSinceMs(nowMs);
+    const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
+    const missingHeldAt = (atMs: number): number =>
+      Math.floor(allowance * mostLeasedUnits(this.#limit, atMs - sinceMs));
+    this.#allowancesAside = this.#allowancesInUse;
+    const elsewhere = {
+      leased: this.#leased - this.#overlapOfAll(nowMs),
+      inUse: [this.limitShares.allowances.inUse, this.allowances.inUse, missing],
+      missingHeld: missingHeldAt(nowMs),
+      missingUncharged: Math.max(0, missingHeldAt(this.#openedMs) - this.inheritance.roomLeft),
+      oldLeases: this.#oldLeases.sum,
+    };
+    this.free.update(elsewhere, returned, nowMs);
+  }
+
+  /** The overlap of all disconnected sidecars. Assuming none is safe, and cheaper if there are many. */
+  #overlapOfAll(nowMs: number): number {
+    const { disconnectedIds } = this.allowances;
+    if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars) return 0;
+    let units = 0;
+    // Allowances and accounts are added and removed together.
+    for (const id of disconnectedIds.keys())
+      units += this.#overlapOf(this.#accounts.get(id) as ShareAccount, nowMs);
+    return Math.floor(units);
+  }
+
+  /**
+   * By how much `leased` plus `refilled` overstates what a disconnected sidecar can have. It keeps both in one bucket of
+   * allowance × burst, which stops refilling when it is full. It also drops the frozen units of a rate.
+   */
+  #overlapOf({ id, leased, frozen }: ShareAccount, nowMs: number): number {
+    const inUse = [this.allowances.inUseOf(id) ?? [], this.limitShares.allowances.inUseOf(id) ?? []].flat();
+    const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
+    const dropped = this.#limit.isBudget ? 0 : Math.min(leased, frozen);
+    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (leased - dropped));
+    return dropped + Math.max(0, refilled - roomAtSidecar);
+  }
+
+  /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
+  #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
+    const { owner, isSizedByUse, allowances: equalAllowances } = this.limitShares;
+    const account = {
+      id,
+      recentUse: new FadingSum(),
+      hourlyUse: isSizedByUse ? toHourlyUse(report, owner.tuning.budgets, nowMs) : undefined,
+      // So `#applyReport` charges the refilled units that no earlier owner has acknowledged.
+      report: { ...report, refilled: report.refilledKnown },
+      leasedTotal: report.leasedTotal,
+      leased: 0,
+      frozen: 0,
+      denied: NOT_DENIED,
+    };
+    this.#accounts.set(id, account);
+    const held = Math.max(0, report.level);
+    const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
+    this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
+    this.#inheritedByUse += report.part;
+    this.#setLeased(account, held);
+    this.#chargeInherited(id, held + report.spentUnknown, report.periodEndMs);
+    return account;
+  }
+
+  /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level accounts for them. */
+  #chargeInherited(id: string, units: number, periodEndMs: number): void {
+    if (!this.#limit.isBudget) this.free.charge(this.inheritance.join(id, units));
+    // Units that an earlier owner leased in this period are already saved as used.
+    else if (periodEndMs !== this.#period.endMs) this.free.charge(units);
+    // The bucket is full with them, so it cannot have a partly refilled unit too.
+    if (units > 0 && this.inheritance.roomLeft === 0) this.free.roundDown();
+  }
+
+  /** Applies the differences between the totals of this report and the last one. Returns the units spent. */
+  #applyReport(account: ShareAccount, report: ShareReport, nowMs: number): number {
+    const { id, report: before } = account;
+    const voided = this.#voidLostLeases(account, report);
+    const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
+    const returned = Math.max(0, report.returned - before.returned + refunded + voided);
+    // In this order: an acknowledgement ends the disconnection, and `#updateFree` then releases what was set aside.
+    this.#chargeRefilled(account, report, nowMs);
+    this.allowances.report(id, report, nowMs, nowMs);
+    const spent = Math.max(0, spentOf(report) - spentOf(before));
+    this.granter.countUse(id, spent, nowMs);
+    account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);
+    this.granter.returned(id, returned, nowMs);
+    account.report = report;
+    account.frozen = 0;
+    this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
+    if (report.isOver) this.#closeAccount(account, nowMs);
+    this.#updateFree(returned, nowMs);
+    return spent;
+  }
+
+  /** Takes back the leases in transit to a session or a share that has ended. The sidecar will never apply them. */
+  #voidLostLeases(account: ShareAccount, report: ShareReport): number {
+    if (report.session === account.report.session && !report.isOver) return 0;
+    const units = account.leasedTotal - report.leasedTotal;
+    account.leasedTotal = report.leasedTotal;
+    return units;
+  }
+
+  /** How many refunded units the bucket would still have if the call had never reserved them. */
+  #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
+    const sinceMs = nowMs - refundAgeMs;
+    if (units <= 0) return 0;
+    // A refund of an earlier period would enlarge this one.
+    if (this.#limit.isBudget) return sinceMs >= this.#period.sinceMs ? units : 0;
+    return Math.floor(this.#headroom.refund(units, sinceMs));
+  }
+
+  /** Charges what the sidecar has refilled from its allowance. It counts that when it applies its first answer. */
+  #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
+    const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
+    const sinceEmptyMs = nowMs - this.limitShares.emptyAtMs;
+    // A bucket that started empty has already paid for everything that was refilled before.
+    const most =
+      sinceEmptyMs < limit.fillMs
+        ? Math.ceil(allowance * refilledIn(limit, sinceEmptyMs))
+        : Number.POSITIVE_INFINITY;
+    const refilled = Math.min(report.refilled - before.refilled, most);
+    if (refilled > 0 || report.acked > 0)
+      this.free.charge(this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst)));
   }
 
   /** The units of a dead sidecar's share that go back to a budget. A rate gets none: it refills by itself. */
@@ -278,144 +419,25 @@ export class BucketShares implements BucketStatus {
     return Math.max(0, leased - Math.ceil(Math.max(report.largest, leased * UNREPORTED_FRACTION)));
   }
 
-  #createHeadroom(nowMs: number): Headroom {
-    return new Headroom(Math.max(REFUND_MS, memoryMsOf(this.#limit)), nowMs);
-  }
-
-  #refill(nowMs: number): void {
-    this.of.allowances.sweep(nowMs);
-    this.allowances.sweep(nowMs);
-    this.free.refill(nowMs);
-    if (this.#allowancesAside + this.#allowancesInUse > 0) this.#update(0, nowMs);
-    if (this.free.periodEndMs !== this.#period.endMs) {
-      // Sidecars may spend their shares of a budget in the new period, so charge them again.
-      this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
-      if (!this.free.isPeriodMoved) this.free.take(this.#leased);
-    }
-    this.#headroom.note(this.free.room, nowMs);
-  }
-
-  #update(returned: number, nowMs: number): void {
-    const allowance = this.#missingAllowances;
-    const sinceMs = this.of.missingSinceMs(nowMs);
-    const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
-    const heldAt = (atMs: number): number =>
-      Math.floor(allowance * mostLeasedUnits(this.#limit, atMs - sinceMs));
-    this.#allowancesAside = this.#allowancesInUse;
-    const elsewhere = {
-      leased: this.#leased - this.#withoutRoom(nowMs),
-      inUse: [this.of.allowances.inUse, this.allowances.inUse, missing],
-      missing: {
-        held: heldAt(nowMs),
-        surplus: Math.max(0, heldAt(this.#begunMs) - this.#inheritance.roomLeft),
-      },
-      leases: this.#leases.sum,
-    };
-    this.free.update(elsewhere, returned, nowMs);
-  }
-
-  /**
-   * Leased units that take no room. A disconnected sidecar has its leased and its refilled units in one bucket of its
-   * allowance, and drops the frozen units of a rate.
-   */
-  #withoutRoom(nowMs: number): number {
-    let units = 0;
-    if (this.allowances.disconnectedIds.size > FEW_SIDECARS) return units;
-    for (const id of this.allowances.disconnectedIds.keys()) {
-      const inUse = new AllowancesInUse(
-        [this.allowances.inUseOf(id) ?? [], this.of.allowances.inUseOf(id) ?? []].flat(),
-      );
-      const refilled = inUse.refilled(this.#limit, nowMs);
-      const leased = this.#accounts.get(id)?.leased ?? 0;
-      const dropped = this.#limit.isBudget ? 0 : Math.min(leased, this.#fallen.get(id) ?? 0);
-      const room = this.allowanceOf(id) * this.#limit.burst - (leased - dropped);
-      units += dropped + Math.max(0, refilled - Math.max(0, room));
-    }
-    return Math.floor(units);
-  }
-
-  /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
-  #join(id: string, report: ShareReport, nowMs: number): ShareAccount {
-    const { leasedTotal, refilledKnown, spentUnknown } = report;
-    const held = Math.max(0, report.level);
-    const account = {
-      id,
-      use: new RecentUse(),
-      hourlyUse: this.of.isSizedByUse ? toHourlyUse(report, nowMs) : undefined,
-      report: { ...report, refilled: refilledKnown },
-      leasedTotal,
-      leased: 0,
-      denied: NOT_DENIED,
-    };
-    this.#accounts.set(id, account);
-    const sinceMs = this.of.allowances.inUseOf(id)?.sinceMs ?? this.of.missingSinceMs(nowMs);
-    this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
-    this.#inheritedByUse += report.part;
-    this.#setLeased(account, held);
-    if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
-    // Units that an earlier owner leased in this period are already saved as used.
-    else if (report.periodEndMs !== this.#period.endMs) this.free.take(held + spentUnknown);
-    if (held + spentUnknown > 0 && this.#inheritance.roomLeft === 0) this.free.roundDown();
-    return account;
-  }
-
-  #count(account: ShareAccount, report: ShareReport, nowMs: number): number {
-    const { id, report: before } = account;
-    // A lease that was in flight to an earlier session never takes effect.
-    const isVoid = report.session > before.session || report.isOver;
-    const unreceived = isVoid ? account.leasedTotal - report.leasedTotal : 0;
-    account.leasedTotal -= unreceived;
-    const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
-    const back = Math.max(0, report.returned - before.returned + refunded + unreceived);
-    const refilled = this.#chargeable(id, report.refilled - before.refilled, nowMs);
-    if (refilled > 0 || report.acked > 0)
-      this.free.take(
-        this.#inheritance.settle(id, refilled, Math.ceil(this.allowanceOf(id) * this.#limit.burst)),
-      );
-    this.allowances.report(id, report, nowMs, nowMs);
-    const spent = Math.max(0, spentOf(report) - spentOf(before));
-    this.granter.countUse(id, spent, nowMs);
-    account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);
-    this.granter.returned(id, back, nowMs);
-    account.report = report;
-    this.#fallen.delete(id);
-    this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
-    if (report.isOver) this.#remove(account, nowMs);
-    this.#update(back, nowMs);
-    return spent;
-  }
-
-  #remove(account: ShareAccount, nowMs: number): void {
-    this.#inheritance.leave(account.id, account.leased);
+  #closeAccount(account: ShareAccount, nowMs: number): void {
+    this.inheritance.leave(account.id, account.leased);
     this.#setLeased(account, 0);
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
-    this.#fallen.delete(account.id);
   }
 
-  /** How many of a sidecar's refilled units to charge. A bucket that started empty has paid for all earlier ones. */
-  #chargeable(id: string, units: number, nowMs: number): number {
-    const ms = nowMs - this.of.emptyAtMs;
-    return ms >= this.#limit.fillMs
-      ? units
-      : Math.min(units, Math.ceil(this.allowanceOf(id) * refilledIn(this.#limit, ms)));
+  /** A negative `units` means that calls used more than they reserved. The owner pays that debt with a lease. */
+  #setLeased(account: ShareAccount, units: number): void {
+    const debt = Math.max(0, -units);
+    this.free.charge(debt);
+    account.leasedTotal += debt;
+    this.#leased += units + debt - account.leased;
+    account.leased = units + debt;
   }
 
-  /** How many refunded units the bucket would still have if the call had never reserved them. */
-  #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
-    const sinceMs = nowMs - refundAgeMs;
-    if (units <= 0) return 0;
-    // A refund of an earlier period would enlarge this one.
-    if (this.#limit.isBudget) return sinceMs >= this.#period.sinceMs ? units : 0;
-    return Math.floor(this.#headroom.refund(units, sinceMs));
-  }
-
-  /** A negative `leased` means that the sidecar overspent. The owner's bucket pays the debt. */
-  #setLeased(account: ShareAccount, leased: number): void {
-    account.leasedTotal += Math.max(0, -leased);
-    this.free.take(-leased);
-    this.#leased += Math.max(0, leased) - account.leased;
-    account.leased = Math.max(0, leased);
+  #createHeadroom(nowMs: number): Headroom {
+    const { refundMs, refundIntervals } = this.limitShares.owner.tuning.shares;
+    return new Headroom(Math.max(refundMs, this.granter.memoryMs), refundIntervals, nowMs);
   }
 }

@@ -6,28 +6,19 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
-import type { Decider } from '../../decide/decider.ts';
 import type { BucketName, DurableUse, UseRecord } from '../../key/durable-use.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { type ChunkReport, type Draw, type DrawReply, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
 import { type ChunkContext, HeldChunk } from './held-chunk.ts';
+import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
-import type { Takeover } from './takeover.ts';
-
-/** The least time between two draws. */
-const PAUSE_MS = 100;
-/** How often all chunks are checked and the hub is asked, which can recall a chunk only in a reply. */
-const CHECK_MS = 1_000;
-/** A shard without such a budget draws this often: a new hub waits for every shard. */
-const QUIET_MS = 30_000;
 
 /** What the holder needs from its owner. */
-type HolderContext = Pick<ChunkContext, 'recall'> & {
-  readonly decider: Decider;
-  readonly takeover: Takeover;
-  /** The requests that wait for the hub. */
-  waiting(): Iterable<CallAtOwner>;
-};
+type HolderContext = OwnerContext &
+  Pick<ChunkContext, 'recall'> & {
+    /** The requests that wait for the hub. */
+    waiting(): Iterable<CallAtOwner>;
+  };
 
 /** A chunk has a bucket, or only its record if its rule has never been active at this owner. */
 type Listed = HeldChunk | UseRecord;
@@ -59,11 +50,16 @@ export class ChunkHolder {
   /** Without an `id`, which is unique to this ownership, the cluster has no hub and gets no units. */
   constructor(shard: number, id: string | undefined, owner: HolderContext) {
     let holders = 0;
-    const { decider, takeover, recall } = owner;
+    const { decider, takeover, tuning, recall } = owner;
     this.#shard = shard;
     this.#hasHub = id !== undefined;
     this.#owner = owner;
-    this.#context = { tables: decider.ownerBuckets.tables, recall, nextHolder: () => `${id}-${++holders}` };
+    this.#context = {
+      tables: decider.ownerBuckets.tables,
+      tuning,
+      recall,
+      nextHolder: () => `${id}-${++holders}`,
+    };
     this.#durable = decider.durable as DurableUse; // An owner saves its use.
     this.#records = takeover.past.saved?.filter(({ chunk }) => chunk !== undefined) ?? [];
   }
@@ -81,7 +77,7 @@ export class ChunkHolder {
   wake(hasChanged: boolean, nowMs: number): void {
     if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
-    this.#nextCheckMs = nowMs + CHECK_MS;
+    this.#nextCheckMs = nowMs + this.#owner.tuning.chunks.checkMs;
     for (const slot of buckets.chunks.keys()) this.#chunkAt(slot, nowMs);
     for (const rule of this.#rules.values()) this.#openForDebts(rule, nowMs);
     for (const chunk of this.#chunks.values()) this.#check(chunk, nowMs);
@@ -100,7 +96,7 @@ export class ChunkHolder {
     if (!this.#hasHub || this.#rules === undefined || this.#open !== undefined)
       return Number.POSITIVE_INFINITY;
     const isUrgent = this.#isAwaited || this.#due.size > 0 || this.#unlisted !== undefined;
-    const pauseMs = isUrgent && !this.#isCutOff ? PAUSE_MS : this.#idleMs;
+    const pauseMs = isUrgent && !this.#isCutOff ? this.#owner.tuning.chunks.pauseMs : this.#idleMs;
     // A missing sidecar may hold a share of the last period, which the hub must learn of as debt.
     return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
   }
@@ -164,7 +160,8 @@ export class ChunkHolder {
   }
 
   get #idleMs(): number {
-    return this.#chunks.size + (this.#rules?.size ?? 0) > 0 ? CHECK_MS : QUIET_MS;
+    const { checkMs, quietMs } = this.#owner.tuning.chunks;
+    return this.#chunks.size + (this.#rules?.size ?? 0) > 0 ? checkMs : quietMs;
   }
 
   /** The request's cost in each drawn bucket. An overflow bucket has no chunk, since the hub could not name its keys. */

@@ -1,11 +1,19 @@
 // The hub's side of a budget over all clusters: it leases chunks of an ordinary bucket, which nothing else spends.
 // See docs/project/lease-design.md and test/models/slots.pml. For each key and period:
-// - An account's `leasedTotal` is at least its cluster's, and its `returned` at most. Both ends save a total before
-//   they tell it, and merge by maximum. While a cluster is awaited that is in doubt, so nothing is leased.
-// - The bucket is charged `leasedTotal - returned` of every account. A lease takes only what is left beyond the `most`
-//   of accounts of other periods, since their sidecars may still spend that much.
-// A cluster spends at most its own `leasedTotal - returned`, so all together stay within the amount. No timeout frees
-// a unit: time and `spent` only decide who gets the free ones.
+//
+//   level + the sum of (leasedTotal - returned) over all accounts = amount
+//   an account's leasedTotal ≥ its cluster's, and its returned ≤ its cluster's
+//
+// Both ends save a total before they tell it, and merge by maximum. While a cluster is awaited the second line is in
+// doubt, so nothing is leased. A lease takes only what is left beyond the `most` of accounts of other periods, since
+// their sidecars may still spend that much. A cluster spends at most its own `leasedTotal - returned`, so all together
+// stay within the amount. No timeout frees a unit: time and `spent` only decide who gets the free ones.
+//
+// Example: a budget of 1,000.
+//
+//   A draws 200, and B 100             level 700   A 200 - 0    B 100 - 0
+//   A spends 50 and returns 120        level 820   A 200 - 120  B 100 - 0
+//   that report arrives again          level 820   A 200 - 120  B 100 - 0
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { periodLeftMs } from '../../bucket/bucket-waits.ts';
@@ -30,15 +38,8 @@ import {
   MOST_CHUNKS,
 } from '../protocol/chunk-messages.ts';
 import { AwaitedClusters } from './awaited-clusters.ts';
-
-/** How long a key stays recalled. A cluster with a chunk draws every second, so each learns of it. */
-const RECALL_MS = 3_000;
-
-/** No call waits for the units of a cluster that has been silent for this long. */
-const SILENT_MS = 10_000;
-
-/** A cluster lists its chunks again this long after one was not taken. Clocks or policies may agree by then. */
-const RELIST_MS = 10_000;
+import type { OwnerContext } from './owner-context.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 const NO_TOTALS = { leasedTotal: 0, returned: 0, leasedBefore: 0, most: 0 };
 const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'leasedBefore', 'most'] as const;
@@ -54,6 +55,7 @@ type Promised = {
 
 /** The accounts of all clusters in one shard. Callers wake the owner after `take`, so that it saves them. */
 export class ChunkLedger {
+  readonly #tuning: OwnerTuning['hub'];
   readonly #budgets: Decider['budgets'];
   readonly #durable: DurableUse;
   readonly #tables: LimitTables;
@@ -66,10 +68,8 @@ export class ChunkLedger {
   #startedMs: number | undefined;
   #rules: readonly LimitRule[] = [];
 
-  constructor(
-    decider: Pick<Decider, 'budgets' | 'ownerBuckets' | 'durable'>,
-    role: ChunkRole & { kind: 'hub' },
-  ) {
+  constructor({ decider, tuning }: OwnerContext, role: ChunkRole & { kind: 'hub' }) {
+    this.#tuning = tuning.hub;
     this.#budgets = decider.budgets;
     this.#durable = decider.durable as DurableUse; // An owner always saves use.
     this.#tables = decider.ownerBuckets.tables;
@@ -135,11 +135,12 @@ export class ChunkLedger {
     }
     const hasUnits = report.leasedTotal + report.debt + report.most > 0;
     if (typeof slot === 'string') {
-      this.#awaited.refused(cluster, hasUnits ? name.ruleId : undefined, nowMs + RELIST_MS);
+      this.#awaited.refused(cluster, hasUnits ? name.ruleId : undefined, nowMs + this.#tuning.relistMs);
       return { answer: { ...nothing, refusal: slot } };
     }
     if (!this.#isRunning(slot, report)) {
-      const relistMs = nowMs + Math.min(RELIST_MS, periodLeftMs(this.#tables.buckets, slot, nowMs));
+      const relistMs =
+        nowMs + Math.min(this.#tuning.relistMs, periodLeftMs(this.#tables.buckets, slot, nowMs));
       this.#awaited.refused(
         cluster,
         hasUnits || this.#isAhead(slot, report) ? name.ruleId : undefined,
@@ -184,7 +185,7 @@ export class ChunkLedger {
     const account = { ...merged, leasedTotal: merged.leasedTotal + more, most };
     this.#put(slot, account);
     if (isShort && isFirst && !isBlocked)
-      this.#recalls.set(slot, { endMs: nowMs + RECALL_MS, first: cluster });
+      this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs, first: cluster });
     else if (recall?.first === cluster) this.#recalls.set(slot, { endMs: recall.endMs });
     this.#changed(slot, nowMs);
     return this.#promise(slot, account, share, nowMs);
@@ -224,7 +225,7 @@ export class ChunkLedger {
       slot,
       sum(running, (each) => this.#heldIn(slot, each)),
     );
-    if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + RECALL_MS });
+    if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs });
   }
 
   /** The answers that recall the chunks which a cluster holds and has not reported. */
@@ -242,7 +243,7 @@ export class ChunkLedger {
     const name = this.#durable.nameOf(slot);
     const accounts = this.#accountsAt(slot);
     const reachable = accounts.filter(
-      (each) => each.cluster !== cluster && this.#silentMs(each.cluster, nowMs) < SILENT_MS,
+      (each) => each.cluster !== cluster && this.#silentMs(each.cluster, nowMs) < this.#tuning.silentMs,
     );
     const elsewhere = Math.max(0, this.#freeIn(slot) + sum(reachable, (each) => this.#heldIn(slot, each)));
     const answer = { name, ...totals, share, elsewhere, untilMs: this.#untilMsOf(name) };

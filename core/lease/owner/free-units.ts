@@ -1,7 +1,25 @@
-// The owner's own bucket of a shared limit: the units that are not leased. Invariants:
-// - The bucket does not refill into the room of leased units, nor at the rate of allowances that may be in use.
-// - What disconnected sidecars may have refilled is set aside, not spent. When a sidecar reconnects that is released,
-//   and it is charged what it reports.
+// The owner's own bucket of a shared limit: the units that it may still grant or lease.
+//
+// For a rate, the owner gives up as much capacity and refill as sidecars may be using:
+//
+//   level + room + leased + refilled + granted = burst
+//   the bucket's own rate + rate × allowances in use = rate
+//
+//   level     what the owner may grant or lease; negative in debt
+//   room      what the bucket can still refill
+//   leased    what sidecars hold, or may hold if they are missing
+//   refilled  what disconnected sidecars may have refilled: allowance × min(burst, rate × time disconnected)
+//   granted   grants in transit (reserve-grants.ts)
+//
+// `refilled` is set aside, not spent. When a sidecar reconnects it is released, and `BucketShares` charges what the
+// sidecar reports instead. A budget needs none of this: it never refills, so a lease is simply charged.
+//
+// Example: 600 a minute, so 10 a second, and a full bucket. A sidecar with an allowance of 0.25 disconnects.
+//
+//   after 20 s                          level 550   refilled 50   room   0
+//   the owner grants 550                level   0   refilled 50   room 550
+//   after 8 s more, at 7.5 a second     level  60   refilled 70   room 470
+//   it reconnects and reports 65        level  65   refilled  0   room 535
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { isPeriodMoved } from '../../bucket/budget-rows.ts';
@@ -9,28 +27,32 @@ import { giveBack, roundDown, setLeased } from '../../bucket/lease-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
+import { ROUNDING } from '../protocol/safety.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import { ROUNDING } from './allowance-table.ts';
 import type { AllowancesInUse } from './allowances-in-use.ts';
 import type { LimitShares } from './limit-shares.ts';
 
-/** The units and rate that are outside the owner's bucket. */
+/** The units and the rate that are outside the owner's bucket. */
 export type Elsewhere = {
-  /** Units that sidecars hold. */
+  /** Units that sidecars have reported, or were leased by this owner. */
   readonly leased: number;
+  /** The allowances of disconnected and missing sidecars. */
   readonly inUse: readonly AllowancesInUse[];
-  /** Further units that missing sidecars may hold. `surplus` of them were in the bucket when its accounts opened. */
-  readonly missing: { readonly held: number; readonly surplus: number };
+  /** Units that missing sidecars may hold from an earlier owner. */
+  readonly missingHeld: number;
+  /** The part of `missingHeld` that the bucket's first level did not account for. It is set aside until they report. */
+  readonly missingUncharged: number;
   /** The timed leases of sidecars of earlier versions. */
-  readonly leases: BucketPart;
+  readonly oldLeases: BucketPart;
 };
 
 /** For a bucket that is entirely at the owner. */
 export const NOTHING_ELSEWHERE: Elsewhere = {
   leased: 0,
   inUse: [],
-  missing: { held: 0, surplus: 0 },
-  leases: { milliPerS: 0, burst: 0 },
+  missingHeld: 0,
+  missingUncharged: 0,
+  oldLeases: { milliPerS: 0, burst: 0 },
 };
 
 export class FreeUnits {
@@ -38,32 +60,32 @@ export class FreeUnits {
   /** The rule and its numbers, with the amount of this bucket. */
   rule: LimitRule;
   limit: SharedLimit;
+  /** The arguments of the last `update` of a rate, and the limit at that time. Only `update` changes it. */
+  last: { readonly elsewhere: Elsewhere; readonly limit: SharedLimit; readonly atMs: number };
+  /** Units that are charged but do not count as used: `refilled` and `missingUncharged`. Only `update` changes it. */
+  aside = 0;
   readonly #tables: DeciderTables;
-  readonly #of: Pick<LimitShares, 'rule' | 'limitOf'>;
-  /** The allowances that were last set aside, and the limit's numbers at that time. */
-  #inUse: readonly AllowancesInUse[] = [];
-  #limit: SharedLimit;
-  #atMs = 0;
-  #aside = 0;
-  /** The portion of `#aside` that covers what missing sidecars may hold. */
-  #surplus = 0;
-  /** A bucket refills by whole units per window. This sums the remainder: for "1 a minute", the whole refill. */
-  #roundedPerMs = 0;
-  #rounded = 0;
+  readonly #limitShares: Pick<LimitShares, 'rule' | 'limitOf'>;
+  /**
+   * Levels are whole units, and rates are whole units per window. The fractions that this drops are carried to the
+   * next update. Otherwise "1 a minute" would never refill while any allowance is in use.
+   */
+  #remainder = 0;
+  #remainderPerMs = 0;
 
-  constructor(tables: DeciderTables, slot: Slot, of: Pick<LimitShares, 'rule' | 'limitOf'>) {
+  constructor(tables: DeciderTables, slot: Slot, limitShares: Pick<LimitShares, 'rule' | 'limitOf'>) {
     this.slot = slot;
     this.#tables = tables;
-    this.#of = of;
-    this.rule = tables.keys.ruleAt(of.rule, slot);
-    this.limit = of.limitOf(this.rule);
-    this.#limit = this.limit;
+    this.#limitShares = limitShares;
+    this.rule = tables.keys.ruleAt(limitShares.rule, slot);
+    this.limit = limitShares.limitOf(this.rule);
+    this.last = { elsewhere: NOTHING_ELSEWHERE, limit: this.limit, atMs: 0 };
   }
 
-  /** Follows an edit of the rule. */
-  follow(): void {
-    this.rule = this.#tables.keys.ruleAt(this.#of.rule, this.slot);
-    this.limit = this.#of.limitOf(this.rule);
+  /** Applies an edit of the rule. */
+  reshape(): void {
+    this.rule = this.#tables.keys.ruleAt(this.#limitShares.rule, this.slot);
+    this.limit = this.#limitShares.limitOf(this.rule);
   }
 
   /** Units available to calls, as of the last `refill`. */
@@ -71,26 +93,20 @@ export class FreeUnits {
     return this.#tables.buckets.levelOf(this.slot);
   }
 
-  /** Units that the bucket lacks of being full. */
+  /** Units that the bucket can still refill. */
   get room(): number {
     return this.#tables.buckets.missingOf(this.slot);
   }
 
-  get aside(): number {
-    return this.#aside;
-  }
-
-  /** Of a budget over all clusters: the units that the hub and other clusters have left. Otherwise 0. */
+  /** For a budget over all clusters, the units that the hub and other clusters have left. Otherwise 0. */
   get outside(): number {
     return this.#tables.standings.outsideOf(this.slot);
   }
 
   /** The bound of all shares together. Shares outlast their period, and the hub sets only this much aside for them. */
   get mostLeased(): number {
-    const { buckets } = this.#tables;
-    return buckets.drawn.has(this.slot)
-      ? (buckets.chunks.get(this.slot)?.most ?? 0)
-      : Number.POSITIVE_INFINITY;
+    const { drawn, chunks } = this.#tables.buckets;
+    return drawn.has(this.slot) ? (chunks.get(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
   }
 
   /** The end of a budget's period by the wall clock; 0 for other limits. */
@@ -98,17 +114,17 @@ export class FreeUnits {
     return this.#tables.buckets.periodEndMs(this.slot);
   }
 
-  /** True if the last change of `periodEndMs` was no reset. */
+  /** True if the last change of `periodEndMs` did not reset the budget. */
   get isPeriodMoved(): boolean {
     return isPeriodMoved(this.#tables.buckets, this.slot);
   }
 
-  /** Are units spent or leased that must be saved before a sidecar is notified? */
+  /** True if units were spent or leased that must be saved before a sidecar is notified. */
   get isUnsaved(): boolean {
     return this.#tables.isUnsaved(this.slot);
   }
 
-  /** Are calls queued for this bucket? */
+  /** True if calls are queued for this bucket. */
   get isAwaited(): boolean {
     return this.#tables.isAwaited(this.slot);
   }
@@ -117,72 +133,101 @@ export class FreeUnits {
     this.#tables.buckets.refill(this.slot, nowMs);
   }
 
-  /** Charges the units, even if that puts the bucket into debt. */
-  take(units: number): void {
+  /** Charges the units, even if that puts the bucket into debt. Does nothing unless `units` is positive. */
+  charge(units: number): void {
     if (units <= 0) return;
     this.#tables.buckets.chargeMore(this.slot, units);
     this.#tables.touch(this.slot);
   }
 
-  /** See `roundDown` in lease-rows.ts. */
+  /** Drops the partly refilled unit. */
   roundDown(): void {
     roundDown(this.#tables.buckets, this.slot);
   }
 
-  /** Sets what is outside the bucket from now on. Adds `returned` units back, as far as they fit. */
+  /** Restores the equation for what is now outside the bucket. Adds `returned` units back, as far as there is room. */
   update(elsewhere: Elsewhere, returned: number, nowMs: number): void {
     const { buckets, standings, touch } = this.#tables;
-    // Shares of a budget are already charged to it, and sidecars do not refill them.
-    if (!this.#limit.isBudget) this.#setAside(elsewhere, returned, nowMs);
+    if (!this.limit.isBudget) this.#updateRate(elsewhere, returned, nowMs);
     else if (returned > 0) giveBack(buckets, this.slot, returned);
     if (returned > 0) touch(this.slot);
-    standings.setElsewhere(this.slot, elsewhere.leased + this.#aside);
+    standings.setElsewhere(this.slot, elsewhere.leased + this.aside);
   }
 
-  #setAside({ leased, inUse, missing, leases }: Elsewhere, returned: number, nowMs: number): void {
-    const { buckets } = this.#tables;
-    const { rule, limit } = this;
-    const allowance = inUse.reduce((sum, each) => sum + each.allowance, 0);
-    const exact = Math.max(
-      0,
-      (1 - allowance) * rule.shape.limit - (leases.milliPerS * rule.shape.windowMs) / 1e6,
-    );
-    const own = { limit: Math.floor(exact), wholeLimit: rule.shape.limit };
-    const held = leased + leases.burst;
+  /** Releases everything that the last update set aside, and then sets aside what is needed now. */
+  #updateRate(elsewhere: Elsewhere, returned: number, nowMs: number): void {
+    // The time since the last update refills at the old rate.
     this.refill(nowMs);
-    const mayHave = refilledBy(inUse, limit, nowMs);
-    const refilled = Math.floor(mayHave);
-    const back = this.#takeAside(nowMs) - (mayHave - refilled);
-    const whole = Math.max(0, Math.floor(back + ROUNDING));
-    setLeased(buckets, this.slot, { ...own, held, aside: 0 });
-    giveBack(buckets, this.slot, returned + whole + Math.max(0, this.#surplus - missing.surplus));
-    buckets.chargeMore(this.slot, Math.max(0, missing.surplus - this.#surplus));
-    // This remainder, that of the units set aside, and the bucket's own must fit into the bucket together.
-    const isFull = this.room <= (own.limit > 0 ? 1 : 0);
-    this.#rounded = isFull || allowance === 0 ? Math.min(refilled - mayHave, back - whole) : back - whole;
-    this.#inUse = inUse;
-    this.#limit = limit;
-    this.#roundedPerMs = (exact - own.limit) / rule.shape.windowMs;
-    this.#surplus = missing.surplus;
-    const surplus = Math.max(0, Math.min(this.#surplus, this.room));
-    this.#aside = refilled + surplus;
-    if (this.#aside + missing.held === 0) return;
-    buckets.chargeMore(this.slot, refilled);
-    // The next owner refills the saved level at the whole rate, and sets aside one full allowance at most. See
-    // test/models/aside.pml.
-    const mostSaved =
-      allowance < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - allowance)) : limit.burst;
-    const aside = Math.min(this.#aside, mostSaved - this.level);
-    setLeased(buckets, this.slot, { ...own, held: held + refilled + missing.held, aside });
+    const refilled = refilledBy(elsewhere.inUse, this.limit, nowMs);
+    // Only whole units can be set aside, so the fraction of the last one is deducted from what is released.
+    const released = this.#releasable(nowMs) - (refilled % 1);
+    const wholeReleased = Math.max(0, Math.floor(released + ROUNDING));
+    const moreUncharged = elsewhere.missingUncharged - this.last.elsewhere.missingUncharged;
+    this.last = { elsewhere, limit: this.limit, atMs: nowMs };
+    this.#limitBucket(elsewhere.leased + elsewhere.oldLeases.burst, 0);
+    giveBack(this.#tables.buckets, this.slot, returned + wholeReleased + Math.max(0, -moreUncharged));
+    this.#tables.buckets.chargeMore(this.slot, Math.max(0, moreUncharged));
+    this.#carryRemainder(released - wholeReleased, refilled % 1);
+    this.#setAside(Math.floor(refilled));
   }
 
-  /** Units that have refilled by now outside the bucket. */
-  #takeAside(nowMs: number): number {
-    const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
-    this.#atMs = nowMs;
+  /** What the allowances of the last update have refilled by now, plus the carried fractions. */
+  #releasable(nowMs: number): number {
+    const { elsewhere, limit: before, atMs } = this.last;
     // Less is set aside for a lowered limit. The difference may have been spent, so it must not come back.
-    const limit = this.limit.perMs < this.#limit.perMs ? this.limit : this.#limit;
-    return refilledBy(this.#inUse, limit, nowMs) + rounded;
+    const limit = this.limit.perMs < before.perMs ? this.limit : before;
+    return (
+      refilledBy(elsewhere.inUse, limit, nowMs) + (this.#remainder + this.#remainderPerMs * (nowMs - atMs))
+    );
+  }
+
+  #carryRemainder(remainder: number, refilledFraction: number): void {
+    const ownLimit = this.#ownLimit;
+    // A full bucket has no room for a remainder, beside its own partly refilled unit and that of the sidecars.
+    const isFull = this.room <= (ownLimit >= 1 ? 1 : 0);
+    this.#remainder = isFull || this.#allowance === 0 ? Math.min(-refilledFraction, remainder) : remainder;
+    this.#remainderPerMs = (ownLimit % 1) / this.rule.shape.windowMs;
+  }
+
+  /** Charges what disconnected sidecars may have refilled, and keeps the bucket from refilling into its room. */
+  #setAside(refilled: number): void {
+    const { leased, oldLeases, missingHeld, missingUncharged } = this.last.elsewhere;
+    const uncharged = Math.max(0, Math.min(missingUncharged, this.room));
+    this.aside = refilled + uncharged;
+    if (this.aside + missingHeld === 0) return;
+    this.#tables.buckets.chargeMore(this.slot, refilled);
+    const savedAsUnused = Math.min(this.aside, this.#highestSavedLevel(this.level + uncharged) - this.level);
+    this.#limitBucket(leased + oldLeases.burst + refilled + missingHeld, savedAsUnused);
+  }
+
+  /**
+   * The highest level that may be saved for the next owner. That owner refills it at the whole rate, and then sets aside
+   * one full allowance at most, although the sidecar may have spent at its rate all the time. So the saved bucket must
+   * not be full any sooner than this one, which refills at (1 - allowance) of the rate. See test/models/aside.pml.
+   */
+  #highestSavedLevel(level: number): number {
+    const allowance = this.#allowance;
+    return allowance < 1 ? Math.floor(Math.max(0, level) / (1 - allowance)) : this.limit.burst;
+  }
+
+  /** Keeps the bucket `held` units below the burst, at its own rate. `aside` units are saved as unused. */
+  #limitBucket(held: number, aside: number): void {
+    const [limit, wholeLimit] = [Math.floor(this.#ownLimit), this.rule.shape.limit];
+    setLeased(this.#tables.buckets, this.slot, { limit, wholeLimit, held, aside });
+  }
+
+  /** The sum of the allowances in use. */
+  get #allowance(): number {
+    return this.last.elsewhere.inUse.reduce((sum, each) => sum + each.allowance, 0);
+  }
+
+  /** The units per window that no sidecar may be refilling. Not rounded. */
+  get #ownLimit(): number {
+    const { limit, windowMs } = this.rule.shape;
+    return Math.max(
+      0,
+      (1 - this.#allowance) * limit - (this.last.elsewhere.oldLeases.milliPerS * windowMs) / 1e6,
+    );
   }
 }
 

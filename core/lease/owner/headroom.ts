@@ -1,41 +1,51 @@
-// Tracks the least room that a bucket has had since a given time.
-// Invariant: no refund exceeds that room. Had the call reserved less, anything more would have overflowed the bucket.
-
-const SLOTS = 64;
+// Bounds the refunds of calls that sidecars allowed from their shares.
+//
+//   refund ≤ the least room that the bucket has had since the call was allowed
+//
+// Had the call reserved only what it used, anything more would have overflowed the bucket.
+//
+// Example: a call reserves 50 and uses 10. While it runs, the bucket refills until it has room for only 15, and is then
+// drained by other calls. The refund is 15, not 40.
 
 export class Headroom {
-  readonly #slotMs: number;
-  readonly #least = new Float64Array(SLOTS);
-  #slot = 0;
+  readonly #intervalMs: number;
+  /** The least room in each of the latest intervals, as a ring buffer. */
+  readonly #least: Float64Array;
+  #latest: number;
 
   /** Calls that were allowed more than `memoryMs` ago get no refund. */
-  constructor(memoryMs: number, nowMs: number) {
-    this.#slotMs = memoryMs / (SLOTS - 1);
-    this.#slot = this.#slotOf(nowMs);
+  constructor(memoryMs: number, intervals: number, nowMs: number) {
+    this.#intervalMs = memoryMs / (intervals - 1);
+    this.#least = new Float64Array(intervals);
+    this.#latest = this.#intervalOf(nowMs);
   }
 
   /** Records the current room. Callers ensure that the room was no smaller at any time since the last call. */
-  note(room: number, nowMs: number): void {
-    const slot = this.#slotOf(nowMs);
-    for (let at = Math.max(this.#slot + 1, slot - SLOTS + 1); at <= slot; at++)
-      this.#least[at % SLOTS] = room;
-    this.#slot = slot;
-    this.#least[slot % SLOTS] = Math.min(this.#least[slot % SLOTS] as number, room);
+  record(room: number, nowMs: number): void {
+    const [least, latest] = [this.#least, this.#intervalOf(nowMs)];
+    for (let at = Math.max(this.#latest + 1, latest - least.length + 1); at <= latest; at++)
+      least[at % least.length] = room;
+    this.#latest = latest;
+    least[latest % least.length] = Math.min(this.#leastIn(latest), room);
   }
 
   /** Returns how much of `amount` is refunded to a call that was allowed at `sinceMs`. The refund uses up that room. */
   refund(amount: number, sinceMs: number): number {
-    const first = this.#slotOf(sinceMs);
-    if (first <= this.#slot - SLOTS) return 0;
+    const first = this.#intervalOf(sinceMs);
+    if (first <= this.#latest - this.#least.length) return 0;
     let least = amount;
-    for (let at = first; at <= this.#slot; at++) least = Math.min(least, this.#least[at % SLOTS] as number);
+    for (let at = first; at <= this.#latest; at++) least = Math.min(least, this.#leastIn(at));
     const refunded = Math.max(0, least);
-    for (let at = first; at <= this.#slot; at++)
-      this.#least[at % SLOTS] = (this.#least[at % SLOTS] as number) - refunded;
+    for (let at = first; at <= this.#latest; at++)
+      this.#least[at % this.#least.length] = this.#leastIn(at) - refunded;
     return refunded;
   }
 
-  #slotOf(atMs: number): number {
-    return Math.floor(atMs / this.#slotMs);
+  #leastIn(interval: number): number {
+    return this.#least[interval % this.#least.length] as number;
+  }
+
+  #intervalOf(atMs: number): number {
+    return Math.floor(atMs / this.#intervalMs);
   }
 }

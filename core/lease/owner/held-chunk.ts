@@ -1,7 +1,15 @@
 // A cluster's chunk of one key of a budget: how much it wants, what it takes from an answer, and what it returns.
-// Invariants:
-// - Only free units are returned: none that a call has reserved, or that a sidecar holds.
-// - A chunk is for one period, and passes its holder on to the next. What the hub leased to another counts as used.
+//
+//   free + used = leasedTotal - returned
+//
+// `used` includes open calls and the shares of sidecars, and only free units are returned. A chunk is for one period,
+// and passes its holder on to the next. What the hub leased to another holder counts as used.
+//
+// Example:
+//
+//   the hub leases 200                        free 200   used  0   leasedTotal 200   returned   0
+//   calls spend 50, and sidecars hold 30      free 120   used 80   leasedTotal 200   returned   0
+//   the hub recalls the chunk                 free   0   used 80   leasedTotal 200   returned 120
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Chunk } from '../../bucket/chunk.ts';
@@ -9,17 +17,14 @@ import { setChunk } from '../../bucket/chunk-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 import type { ChunkAnswer, ChunkReport } from '../protocol/chunk-messages.ts';
-import { SLACK } from '../protocol/share-messages.ts';
-import { FORGET_MS } from '../protocol/shared-limit.ts';
+import { SLACK } from '../protocol/safety.ts';
 import { HourlyUse } from './hourly-use.ts';
-import { mostOfBudget } from './share-size.ts';
-
-/** An answer shows for this long what the other clusters have left. */
-const FRESH_MS = 2_000;
+import type { OwnerTuning } from './tuning.ts';
 
 /** What the chunks of one shard have in common. */
 export type ChunkContext = {
   readonly tables: DeciderTables;
+  readonly tuning: OwnerTuning;
   nextHolder(): string;
   /** Asks sidecars to return their shares of the bucket. */
   recall(slot: Slot, nowMs: number): void;
@@ -48,7 +53,11 @@ export class HeldChunk {
     this.#counted = this.#used - this.#shares;
     this.#usedAtMs = nowMs;
     const level = context.tables.buckets.levelOf(slot) + this.#shares;
-    this.#use = new HourlyUse({ hourly: SLACK * Math.max(0, level), used: this.#counted }, nowMs);
+    this.#use = new HourlyUse(
+      { hourly: SLACK * Math.max(0, level), used: this.#counted },
+      context.tuning.budgets,
+      nowMs,
+    );
   }
 
   /** Opens the chunk of a new period, counts the use, and returns everything once an override has ended. */
@@ -90,7 +99,7 @@ export class HeldChunk {
   /** Whether the hub could bring the chunk to `units`, by a fresh answer. */
   outlook(units: number, nowMs: number): 'possible' | 'used-up' | 'refused' {
     const answer = this.#answer;
-    if (answer === undefined || nowMs >= answer.atMs + FRESH_MS) return 'possible';
+    if (answer === undefined || nowMs >= answer.atMs + this.#context.tuning.chunks.freshMs) return 'possible';
     if (answer.refusal !== undefined) return 'refused';
     const outside = this.#context.tables.standings.outsideOf(this.slot);
     return Math.max(0, this.#free) + outside < units ? 'used-up' : 'possible';
@@ -196,8 +205,8 @@ export class HeldChunk {
   }
 
   #wanted(nowMs: number): number {
-    const isInUse = this.#isDrawn && nowMs < this.#usedAtMs + FORGET_MS;
-    return isInUse ? Math.floor(mostOfBudget(this.#use, this.#typical, nowMs)) : 0;
+    const isInUse = this.#isDrawn && nowMs < this.#usedAtMs + this.#context.tuning.chunks.unusedMs;
+    return isInUse ? Math.floor(this.#use.largestShare(this.#typical, nowMs)) : 0;
   }
 
   /** Returns what exceeds `share` by more than the slack. True if there was such an excess. */

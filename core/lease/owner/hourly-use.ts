@@ -3,17 +3,14 @@
 // Before that, the missing part of the hour is estimated, but only from a pace that the sidecar has kept up.
 
 import { HOUR_MS } from '../../history/hour-sum.ts';
-
-/** A mark covers an eighth of the time observed so far, within these bounds. So there are at most about fifty. */
-const LEAST_MARK_MS = 1_000;
-const MOST_MARK_MS = HOUR_MS / 12;
-/** A pace is measured over at least this time. */
-const LEAST_PACE_MS = 30_000;
+import { SLACK } from '../protocol/safety.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 /** All units that were used before `atMs`. */
 type Mark = { readonly atMs: number; readonly total: number };
 
 export class HourlyUse {
+  readonly #tuning: OwnerTuning['budgets'];
   readonly #sinceMs: number;
   /** Oldest first. */
   #marks: Mark[] = [];
@@ -23,11 +20,16 @@ export class HourlyUse {
    * Continues where an earlier owner left off, which had measured `hourly` units of a sidecar that has `used` so many
    * in all. They count as used evenly until now. Both are 0 for a new sidecar.
    */
-  constructor({ hourly, used }: { readonly hourly: number; readonly used: number }, nowMs: number) {
+  constructor(
+    { hourly, used }: { readonly hourly: number; readonly used: number },
+    tuning: OwnerTuning['budgets'],
+    nowMs: number,
+  ) {
+    this.#tuning = tuning;
     const units = Math.min(hourly, used);
     const ageMs = units > 0 ? (HOUR_MS * units) / hourly : 0;
     this.#sinceMs = nowMs - ageMs;
-    const steps = HOUR_MS / MOST_MARK_MS;
+    const steps = Math.ceil(HOUR_MS / tuning.maxIntervalMs);
     for (let step = 0; step < steps && units > 0; step++)
       this.add(units / steps, this.#sinceMs + (ageMs * (step + 0.5)) / steps);
   }
@@ -35,16 +37,27 @@ export class HourlyUse {
   /** Counts units that calls have reserved or used. A refund is negative. */
   add(units: number, nowMs: number): void {
     if (units === 0) return;
-    const markMs = Math.min(MOST_MARK_MS, Math.max(LEAST_MARK_MS, (nowMs - this.#sinceMs) / 8));
-    if (nowMs >= (this.#marks.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) + markMs) {
+    const { intervalFraction, minIntervalMs, maxIntervalMs } = this.#tuning;
+    const intervalMs = Math.min(
+      maxIntervalMs,
+      Math.max(minIntervalMs, (nowMs - this.#sinceMs) * intervalFraction),
+    );
+    if (nowMs >= (this.#marks.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) + intervalMs) {
       this.#marks = this.#marks.filter(({ atMs }) => atMs > nowMs - HOUR_MS);
       this.#marks.push({ atMs: nowMs, total: this.#total });
     }
     this.#total += units;
   }
 
-  /** The units of an hour. `typical` is the usual cost of a call. */
-  units(typical: number, nowMs: number): number {
+  /**
+   * The largest share or chunk. With its slack, the holder has at most an hour of its usage or five `typical` calls,
+   * whichever is more. That is all that is lost with it.
+   */
+  largestShare(typical: number, nowMs: number): number {
+    return Math.max(this.#unitsOfHour(typical, nowMs) / SLACK, Math.ceil(this.#tuning.fewCalls * typical));
+  }
+
+  #unitsOfHour(typical: number, nowMs: number): number {
     const used = Math.max(0, this.#total - this.#markAfter(nowMs - HOUR_MS, nowMs).total);
     const missingMs = this.#sinceMs + HOUR_MS - nowMs;
     return missingMs > 0 ? used + missingMs * this.#sustainedPerMs(typical, nowMs) : used;
@@ -56,7 +69,8 @@ export class HourlyUse {
    */
   #sustainedPerMs(typical: number, nowMs: number): number {
     const { atMs, total } = this.#markAfter((this.#sinceMs + nowMs) / 2, nowMs);
-    const perMs = (units: number, ms: number): number => (units - typical) / Math.max(LEAST_PACE_MS, ms);
+    const perMs = (units: number, ms: number): number =>
+      (units - typical) / Math.max(this.#tuning.minPaceMs, ms);
     return Math.max(
       0,
       Math.min(perMs(total, atMs - this.#sinceMs), perMs(this.#total - total, nowMs - atMs)),

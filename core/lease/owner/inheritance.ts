@@ -1,52 +1,63 @@
-// Accounts for the units of one rate bucket that sidecars have from before this owner took over. The earlier owner
-// saved its leases as used. But the saved level has refilled since, as if sidecars had neither held nor refilled any.
-// Invariant: the charge never falls, and covers both what they refilled and what they had beyond the bucket's room.
+// Charges a new owner's bucket of a rate for the units that sidecars bring from before the takeover.
+//
+// The earlier owner had charged its leases. But the level that this owner starts with has refilled since, as if no
+// sidecar held or refilled any units. Only the `room` that the bucket still had at the start accounts for them:
+//
+//   charged ≥ brought - room     the level and all shares together fit into the burst
+//   charged ≥ refilled           refilled units were never charged, however much room there is
+//
+// `charged` is the smallest amount that satisfies both, and it never falls.
+//
+// Example: a bucket of 600 starts at level 500, so `room` is 100.
+//
+//   A reports a share of 80           brought  80   refilled  0   charged  0
+//   B reports a share of 70           brought 150   refilled  0   charged 50
+//   B reports that it refilled 60     brought 210   refilled 60   charged 110
 
-/** `join` and `settle` return the units to charge to the bucket now. */
+/** Only the methods change the terms. `join` and `settle` return the units to charge to the bucket now. */
 export class Inheritance {
-  /** What the bucket lacked of being full. */
-  #room: number;
-  #had = 0;
-  #refilled = 0;
-  #charged = 0;
-  /** Units by sidecar, until that sidecar reports what it refilled. */
-  readonly #held = new Map<string, number>();
+  room: number;
+  brought = 0;
+  refilled = 0;
+  charged = 0;
+  /** What each sidecar has brought, until it reports what it refilled. */
+  readonly #unsettled = new Map<string, number>();
 
   constructor(room: number) {
-    this.#room = room;
+    this.room = room;
   }
 
   /** Units that further sidecars may bring without a charge. */
   get roomLeft(): number {
-    return Math.max(0, this.#room + this.#charged - this.#had);
+    return Math.max(0, this.room + this.charged - this.brought);
   }
 
   /** Adds units that a sidecar holds or has spent, and that this owner did not know of. */
   join(id: string, units: number): number {
-    if (units > 0) this.#held.set(id, units);
-    this.#had += units;
+    if (units > 0) this.#unsettled.set(id, units);
+    this.brought += units;
     return this.#charge();
   }
 
-  /** Adds units that the sidecar refilled from its allowance, in a bucket of `size` units. */
-  settle(id: string, refilled: number, size: number): number {
-    const held = this.#held.get(id);
-    if (held === undefined) return refilled;
-    this.#held.delete(id);
-    this.#refilled += refilled;
-    this.#had += Math.max(0, Math.min(refilled, size - held));
+  /** Adds what the sidecar refilled into its bucket of `capacity`. All of it is charged if it brought nothing. */
+  settle(id: string, refilled: number, capacity: number): number {
+    const brought = this.#unsettled.get(id);
+    if (brought === undefined) return refilled;
+    this.#unsettled.delete(id);
+    this.refilled += refilled;
+    this.brought += Math.max(0, Math.min(refilled, capacity - brought));
     return this.#charge();
   }
 
-  /** Removes a sidecar whose units are already charged. After a restart it may report them again. */
+  /** Removes a sidecar whose units are already charged. After a restart it may bring them again. */
   leave(id: string, units: number): void {
-    this.#held.delete(id);
-    this.#room += units;
+    this.#unsettled.delete(id);
+    this.room += units;
   }
 
   #charge(): number {
-    const before = this.#charged;
-    this.#charged = Math.max(before, this.#refilled, this.#had - this.#room);
-    return this.#charged - before;
+    const before = this.charged;
+    this.charged = Math.max(before, this.refilled, this.brought - this.room);
+    return this.charged - before;
   }
 }

@@ -5,20 +5,19 @@
 // - A share of a budget is lost with its sidecar, so under `by-use` it is also bounded by what that sidecar uses.
 
 import type { Call } from '../../call/call.ts';
+import { HALF_OF_RATE } from '../protocol/safety.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
-import type { SharedLimit } from '../protocol/shared-limit.ts';
-import { type AllowanceTable, HALF_OF_RATE } from './allowance-table.ts';
+import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
+import type { AllowanceTable } from './allowance-table.ts';
+import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
 import type { HourlyUse } from './hourly-use.ts';
-import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
-import { Parties, type PartySources, type RecentUnits } from './parties.ts';
+import type { LimitShares } from './limit-shares.ts';
+import { Parties, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
-import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { leasableInRounds, Rounds } from './rounds.ts';
-import { deniedMs, leasable, mostOfBudget, unitsForOthers } from './share-size.ts';
-
-/** No sidecar waits for a round while the bucket is fuller than this. */
-const NEARLY_FULL = 0.9;
+import { Rounds } from './rounds.ts';
+import { leasable } from './share-size.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 /** For an answer that denies no calls in advance. */
 export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
@@ -36,7 +35,8 @@ export type BucketOutlook = {
 /** The owner's account of one sidecar's share. */
 export type ShareAccount = {
   readonly id: string;
-  readonly use: RecentUse;
+  /** Fades like the sum of all sidecars, so their ratio is this sidecar's fraction of the recent usage. */
+  readonly recentUse: FadingSum;
   /** Bounds a share of a budget; undefined for a rate, and for `large` shares. */
   readonly hourlyUse: HourlyUse | undefined;
   /** The sidecar's last report. */
@@ -44,6 +44,8 @@ export type ShareAccount = {
   /** All units ever leased to the sidecar, and those that it may still spend. */
   leasedTotal: number;
   leased: number;
+  /** By how much the burst has fallen since that report. The sidecar has frozen as much of its share. */
+  frozen: number;
   /** Goes into the sidecar's next answer. */
   denied: typeof NOT_DENIED;
 };
@@ -51,7 +53,7 @@ export type ShareAccount = {
 /** What the granter needs to know of its bucket. `BucketShares` keeps it up to date. */
 export interface BucketStatus {
   readonly free: FreeUnits;
-  readonly of: LimitShares;
+  readonly limitShares: LimitShares;
   readonly accounts: ReadonlyMap<string, ShareAccount>;
   /** Each sidecar's allowance from the half of the rate that is divided by recent use. */
   readonly allowances: AllowanceTable;
@@ -60,7 +62,7 @@ export interface BucketStatus {
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
   /** How much of that half may still belong to sidecars that have not reported to this owner yet. */
-  readonly missingAllowances: number;
+  readonly missingByUse: number;
   /** The sidecar's whole allowance, from both halves. */
   allowanceOf(id: string): number;
   isDisconnected(id: string): boolean;
@@ -68,15 +70,28 @@ export interface BucketStatus {
 
 export class LeaseGranter {
   readonly #bucket: BucketStatus;
-  readonly #recall = new Recall();
-  readonly #use = new RecentUse();
+  readonly #tuning: OwnerTuning;
+  readonly #recall: Recall;
+  readonly #recentUse = new FadingSum();
   readonly #parties: Parties;
   /** The schedule of a crowded bucket. Set only while it is served in rounds. */
   #rounds: Rounds | undefined;
 
-  constructor(bucket: BucketStatus, weightOf: PartySources['weightOf']) {
+  constructor(bucket: BucketStatus) {
+    const { tuning, weightOf } = bucket.limitShares.owner;
     this.#bucket = bucket;
-    this.#parties = new Parties({ weightOf, recentUnitsOf: (id, atMs) => this.#recentUnitsOf(id, atMs) });
+    this.#tuning = tuning;
+    this.#recall = new Recall(tuning.recall);
+    this.#parties = new Parties({
+      tuning: tuning.parties,
+      weightOf: (id, namespace) => weightOf(id, namespace, bucket.limitShares.rule),
+      recentUnitsOf: (id, atMs) => this.#recentUnitsOf(id, atMs),
+    });
+  }
+
+  /** The time over which recent usage is averaged. */
+  get memoryMs(): number {
+    return this.#tuning.shares.memoryFills * this.#limit.fillMs;
   }
 
   /** Grants a lease: returns the units to add to the sidecar's share, which the caller must record. */
@@ -103,34 +118,33 @@ export class LeaseGranter {
     return isRecalled || isOverdrawn ? 0 : this.#shareOf(account, nowMs);
   }
 
-  /** Raises the sidecar's use-based allowance as far as the rate is free, and returns it. */
+  /** Raises the sidecar's allowance by use as far as the rate is free, and returns it. */
   grow(account: ShareAccount, nowMs: number): number {
-    if (this.#limit.isBudget || this.#bucket.of.lacksAllowance(account.id)) return 0;
+    if (this.#limit.isBudget || this.#bucket.limitShares.lacksAllowance(account.id)) return 0;
     return this.#bucket.allowances.grow(
       account.id,
       this.#wantedAllowance(account, nowMs),
-      this.#bucket.missingAllowances,
+      this.#bucket.missingByUse,
     );
   }
 
   /** How long the sidecar must wait for its round; 0 for no wait. Schedules its next round if it has none. */
   roundWaitMs(account: ShareAccount, nowMs: number): number {
-    const { id, report, use } = account;
+    const { id, report, recentUse } = account;
     const waitMs = this.#rounds?.waitMs(id, nowMs) ?? 0;
     if (this.#rounds === undefined || waitMs > 0) return waitMs;
-    const limit = this.#limit;
     const busyUnits = Math.max(
       1.5 * report.typical,
-      this.#use.units(limit, nowMs) / this.#bucket.accounts.size / 2,
+      this.#recentUse.valueAt(this.memoryMs, nowMs) / this.#bucket.accounts.size / 2,
     );
     const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
     const level = this.#bucket.free.level - this.#forOthers(account, units, nowMs);
     const slowness = this.#parties.slownessOf(id, nowMs);
-    const isBusy = use.units(limit, nowMs) >= busyUnits;
+    const isBusy = recentUse.valueAt(this.memoryMs, nowMs) >= busyUnits;
     return this.#rounds.next(
       id,
       { units, isBusy, level, room: this.#bucket.free.room, slowness },
-      limit,
+      this.#limit,
       nowMs,
     );
   }
@@ -156,7 +170,7 @@ export class LeaseGranter {
     const upTo = recalledUpTo(this.#limit, holding, missing + forOthers);
     const recalled = holding
       .filter(({ weight }) => weight <= upTo)
-      .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
+      .slice(0, this.#limit.isSlow ? undefined : this.#tuning.recall.maxSidecars)
       .map((other) => other.id);
     return {
       forOthers,
@@ -192,7 +206,11 @@ export class LeaseGranter {
       this.#toFraction(this.#recentUnitsOf(id, nowMs).units),
     );
     const share = Math.max(units, this.#shareOf(account, nowMs));
-    account.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, fraction }) };
+    const { deniedFillFraction, maxDeniedMs } = this.#tuning.shares;
+    // Until the bucket has refilled the missing units, and the sidecar's fraction of the rate has refilled its share.
+    const refillMs = Math.max(missing, share / fraction) / limit.perMs;
+    const denyMs = Math.floor(Math.min(refillMs, limit.fillMs * deniedFillFraction, maxDeniedMs));
+    account.denied = { deniedUnits: units, denyMs };
   }
 
   /** See `Parties.note`. */
@@ -203,7 +221,7 @@ export class LeaseGranter {
   /** Have recent calls used less than half of the rate, as far as this owner knows? */
   isLight(nowMs: number): boolean {
     const limit = this.#limit;
-    return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
+    return limit.isBudget || 2 * this.#recentUse.valueAt(this.memoryMs, nowMs) < limit.perMs * this.memoryMs;
   }
 
   /** Call this for each share report, before it is applied. */
@@ -211,12 +229,12 @@ export class LeaseGranter {
     this.#beginOrEndRounds(nowMs);
     const { level, room } = this.#bucket.free;
     // The sidecar may have been given a long wait, behind others that no longer want anything.
-    if (level > NEARLY_FULL * (level + room)) this.#rounds?.forget(id);
+    if (level > this.#tuning.rounds.nearlyFull * (level + room)) this.#rounds?.forget(id);
   }
 
   countUse(id: string, units: number, nowMs: number): void {
-    this.#bucket.accounts.get(id)?.use.add(units, this.#limit, nowMs);
-    this.#use.add(units, this.#limit, nowMs);
+    this.#bucket.accounts.get(id)?.recentUse.increase(units, this.memoryMs, nowMs);
+    this.#recentUse.increase(units, this.memoryMs, nowMs);
   }
 
   returned(id: string, units: number, nowMs: number): void {
@@ -228,7 +246,7 @@ export class LeaseGranter {
   forget(account: ShareAccount, nowMs: number): void {
     this.#parties.forget(account.id);
     this.#rounds?.forget(account.id);
-    this.#use.add(-account.use.units(this.#limit, nowMs), this.#limit, nowMs);
+    this.#recentUse.increase(-account.recentUse.valueAt(this.memoryMs, nowMs), this.memoryMs, nowMs);
   }
 
   /** Cancels all rounds, because the limit has changed. */
@@ -244,52 +262,55 @@ export class LeaseGranter {
   #shareOf(account: ShareAccount, nowMs: number): number {
     const fraction = this.#limit.isBudget
       ? HALF_OF_RATE / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
-      : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
+      : this.#bucket.limitShares.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
     const { hourlyUse, report } = account;
     const share = Math.min(
-      fraction * (this.#rounds ? leasableInRounds(this.#limit) : leasable(this.#limit, this.#bucket.left)),
-      hourlyUse === undefined ? Number.POSITIVE_INFINITY : mostOfBudget(hourlyUse, report.typical, nowMs),
+      fraction * (this.#rounds?.leasable(this.#limit) ?? leasable(this.#limit, this.#bucket.left)),
+      hourlyUse?.largestShare(report.typical, nowMs) ?? Number.POSITIVE_INFINITY,
     );
     return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }
 
+  /** The units that a call must leave in the bucket for other sidecars. The more its sidecar used, the more it leaves. */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
-    const isInRounds = this.#rounds !== undefined;
-    if (this.#bucket.accounts.size < 2 || (this.#limit.queues && !isInRounds)) return 0;
+    const { accounts, leased, limitShares } = this.#bucket;
+    const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
+    if (accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
+    const { fraction, exponent, heldFraction, refillMs } = this.#tuning.forOthers;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
-    const refilledMs = nowMs - this.#bucket.of.emptyAtMs;
-    const othersHold = isInRounds ? 0 : this.#bucket.leased - account.leased;
-    const forOthers = unitsForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
+    const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;
+    const bounded = Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
     // In rounds, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
-    return isInRounds
-      ? Math.floor(forOthers * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst))
-      : forOthers;
+    if (isInRounds) return Math.floor(Math.floor(bounded) * Math.max(0, 1 - leased / limit.burst));
+    const othersHold = Math.max(0, leased - account.leased - limit.burst * heldFraction);
+    return Math.max(0, Math.floor(bounded - othersHold));
   }
 
-  /** The use-based allowance that the sidecar should have. */
-  #wantedAllowance({ use }: ShareAccount, nowMs: number): number {
-    const all = this.#use.units(this.#limit, nowMs);
+  /** The allowance by use that the sidecar should have. */
+  #wantedAllowance({ recentUse }: ShareAccount, nowMs: number): number {
+    const all = this.#recentUse.valueAt(this.memoryMs, nowMs);
     return (
       HALF_OF_RATE *
-      (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.accounts.size)
+      (all > 0 ? Math.min(1, recentUse.valueAt(this.memoryMs, nowMs) / all) : 1 / this.#bucket.accounts.size)
     );
   }
 
   /** Rounds begin when a crowded bucket is more than half empty, and end when nobody has waited for a while. */
   #beginOrEndRounds(nowMs: number): void {
-    const { of, accounts, free } = this.#bucket;
-    const isCrowded = of.isCrowded && accounts.size > FEW_SIDECARS && this.#limit.perMs > 0;
-    if (isCrowded && free.level < free.room) this.#rounds ??= new Rounds(nowMs);
+    const { limitShares, accounts, free } = this.#bucket;
+    const isCrowded =
+      limitShares.isCrowded && accounts.size > this.#tuning.shares.fewSidecars && this.#limit.perMs > 0;
+    if (isCrowded && free.level < free.room) this.#rounds ??= new Rounds(this.#tuning, nowMs);
     else if (this.#rounds?.isOver(nowMs)) this.#rounds = undefined;
   }
 
   #recentUnitsOf(id: string, nowMs: number): RecentUnits {
-    const { use, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
-    return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
+    const { recentUse, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
+    return { units: recentUse.valueAt(this.memoryMs, nowMs) + leased, typical: report.typical };
   }
 
   /** Units as a fraction of what the limit refills in the time over which use is averaged. */
   #toFraction(units: number): number {
-    return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
+    return Math.min(1, units / Math.max(1, this.#limit.perMs * this.memoryMs));
   }
 }

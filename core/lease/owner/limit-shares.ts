@@ -1,58 +1,56 @@
 // The owner's state for all buckets of one shared limit: the equal allowances, and what missing sidecars may have. A
 // sidecar is missing if an earlier owner knew it and it has not reported to this one.
-// Invariant: equal allowances add up to a half at most. Once that much is reported, no missing sidecar has an
-// allowance.
+//
+//   equal allowances of the sidecars that have reported + missingEqual ≤ 1/2
+//
+// The earlier owner kept the same bound. So missing sidecars have at most the rest of that half, and no allowance of
+// theirs is given to another sidecar. A sidecar without an equal allowance never gets one by use. So once the whole half
+// is reported, no missing sidecar has any allowance.
+//
+// Example: A, B, C and D had 1/8 each, and D is disconnected when the owner changes.
+//
+//   nobody has reported       reported 0     missingEqual 1/2
+//   A, B and C report         reported 3/8   missingEqual 1/8   each would like 1/6, but keeps 1/8
+//   D reports, or is dead     missingEqual 0
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
-  type EqualAllowanceAnswer,
-  type EqualAllowanceReport,
+  HALF_OF_RATE,
+  IDLE_VALIDITY_MS,
   LONGEST_OUTAGE_MS,
-} from '../protocol/share-messages.ts';
+  MAX_VALIDITY_MS,
+  ROUNDING,
+} from '../protocol/safety.ts';
+import type { EqualAllowanceAnswer, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import {
-  IDLE_GOOD_MS,
   isLeasable,
-  MOST_GOOD_MS,
   refilledIn,
   type SharedLimit,
   scaleOf,
   toSharedLimit,
   toWidestLimit,
 } from '../protocol/shared-limit.ts';
-import { AllowanceTable, HALF_OF_RATE, ROUNDING } from './allowance-table.ts';
+import { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
-import type { BudgetShares } from './share-size.ts';
-
-/** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
-export const FEW_SIDECARS = 32;
-/** Each sidecar adds this much to the validity of answers, so that renewing them takes 200 reports a second. */
-const GOOD_MS_EACH = 15;
-/** A limit is crowded above this many share reports and reserve requests a second. */
-const CROWDED_PER_S = 600;
-
-/** How an ownership began. */
-export type Beginning = {
-  readonly startedAtMs: number;
-  /** The time at which the owner assumes that unsaved buckets were empty. -Infinity if it knew their levels. */
-  readonly emptyAtMs: number;
-  readonly budgetShares: BudgetShares;
-};
+import type { OwnerContext } from './owner-context.ts';
 
 /** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
 type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
 
 export class LimitShares {
+  readonly owner: OwnerContext;
   /** The equal allowances. A budget has none. */
-  readonly allowances = new AllowanceTable();
+  readonly allowances: AllowanceTable;
   readonly #members = new Map<string, Member>();
-  readonly #beginning: Beginning;
   #rule: LimitRule;
   #limit: SharedLimit;
   /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
-  #assumed: number;
-  /** Sums of equal allowances: those reported from earlier owners, and those of dead sidecars, which may restart. */
+  #missingFraction: number;
+  /** The sum of the equal allowances that sidecars have reported from earlier owners. */
   #inherited = 0;
-  #gone = 0;
+  /** The sum of the equal allowances of dead sidecars, which may restart and report them again. */
+  #ofDead = 0;
+  /** No missing sidecar has used its allowance before this time. */
   #outageSinceMs: number;
   #isOutageKnown = false;
   /** Units that dead sidecars may have spent from any bucket, less the refill until `atMs`. */
@@ -62,19 +60,20 @@ export class LimitShares {
   readonly #reports = new FadingSum();
 
   /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
-  constructor(rule: LimitRule, beginning: Beginning, hasMissing: boolean) {
+  constructor(owner: OwnerContext, rule: LimitRule, hasMissing: boolean) {
+    this.owner = owner;
+    this.allowances = new AllowanceTable(owner.tuning.shares.maxUnacknowledged);
     this.#rule = rule;
     this.#limit = toWidestLimit(rule);
-    this.#beginning = beginning;
-    this.#assumed = hasMissing && !this.#limit.isBudget ? 1 : 0;
-    this.#outageSinceMs = beginning.startedAtMs - LONGEST_OUTAGE_MS;
+    this.#missingFraction = hasMissing && !this.#limit.isBudget ? 1 : 0;
+    this.#outageSinceMs = owner.takeover.startedAtMs - LONGEST_OUTAGE_MS;
   }
 
   get rule(): LimitRule {
     return this.#rule;
   }
 
-  /** Units that may have been spent from every bucket are counted for a bucket of these numbers: see `unitsIn`. */
+  /** The numbers of the largest bucket. Units that may have been spent from every bucket are counted for that one. */
   get limit(): SharedLimit {
     return this.#limit;
   }
@@ -85,50 +84,54 @@ export class LimitShares {
     return toSharedLimit(variant);
   }
 
-  /** What such units come to in a bucket with these numbers. */
-  unitsIn(limit: SharedLimit, units: number): number {
+  /** Scales units of the largest bucket to a bucket with these numbers. */
+  scaledTo(limit: SharedLimit, units: number): number {
     return Math.ceil(units * scaleOf(limit, this.#limit));
   }
 
-  /** Is each share bounded by the use of its sidecar? */
+  /** True if each share is bounded by the usage of its sidecar. */
   get isSizedByUse(): boolean {
-    return this.#limit.isBudget && this.#beginning.budgetShares === 'by-use';
+    return this.#limit.isBudget && this.owner.takeover.budgetShares === 'by-use';
   }
 
-  /** When the limit's buckets count as empty; -Infinity if their use was known. */
+  /** When the limit's buckets count as empty; -Infinity if their levels were known. */
   get emptyAtMs(): number {
-    return this.#limit.isSlow ? Number.NEGATIVE_INFINITY : this.#beginning.emptyAtMs;
+    return this.#limit.isSlow ? Number.NEGATIVE_INFINITY : this.owner.takeover.emptyAtMs;
   }
 
   /** The largest sum of equal allowances that missing sidecars can have. */
   get missingEqual(): number {
-    if (this.#assumed === 0 || this.#inherited === 0) return HALF_OF_RATE * this.#assumed;
+    if (this.#missingFraction === 0 || this.#inherited === 0) return HALF_OF_RATE * this.#missingFraction;
     return this.#inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - this.#inherited : 0;
   }
 
-  /** The same for the allowances by use of one bucket. Other sidecars have `reported` this much of those. */
-  missingAllowances(reported: number): number {
+  /** The same for the allowances by use of one bucket, of which other sidecars have `reported` this much. */
+  missingByUse(reported: number): number {
     if (this.missingEqual === 0) return 0;
-    return Math.max(
-      0,
-      Math.min(HALF_OF_RATE - reported, this.#inherited === 0 ? HALF_OF_RATE * this.#assumed : HALF_OF_RATE),
-    );
+    const most = this.#inherited === 0 ? HALF_OF_RATE * this.#missingFraction : HALF_OF_RATE;
+    return Math.max(0, Math.min(HALF_OF_RATE - reported, most));
   }
 
-  /** Since when a missing sidecar may have used its allowance without the buckets accounting for it. */
+  /**
+   * Since when a missing sidecar may have refilled units that the buckets do not account for. A bucket that started
+   * empty accounts for everything before that.
+   */
   missingSinceMs(nowMs: number): number {
-    return this.#assumed === 0 ? nowMs : Math.min(nowMs, Math.max(this.#outageSinceMs, this.emptyAtMs));
+    return this.#missingFraction === 0
+      ? nowMs
+      : Math.min(nowMs, Math.max(this.#outageSinceMs, this.emptyAtMs));
   }
 
   /** How long an answer is valid. */
-  goodMs(isIdle: boolean): number {
-    if (isIdle) return IDLE_GOOD_MS;
-    return Math.max(this.#limit.goodMs, Math.min(MOST_GOOD_MS, GOOD_MS_EACH * this.#members.size));
+  validityMs(isIdle: boolean): number {
+    if (isIdle) return IDLE_VALIDITY_MS;
+    const forAllMs = this.owner.tuning.shares.validityPerSidecarMs * this.#members.size;
+    return Math.max(this.#limit.validityMs, Math.min(MAX_VALIDITY_MS, forAllMs));
   }
 
-  /** Does the limit cause too many messages at its owner? As of the last `countReport`. */
+  /** True if the limit causes too many messages at its owner, as of the last `countReport`. */
   get isCrowded(): boolean {
-    return this.#reports.lastValue > CROWDED_PER_S;
+    return this.#reports.lastValue > this.owner.tuning.rounds.crowdedPerS;
   }
 
   /** Counts a share report or a reserve request for any bucket of the limit. */
@@ -136,12 +139,12 @@ export class LimitShares {
     this.#reports.increase(1, 1_000, nowMs);
   }
 
-  /** Is the sidecar's equal allowance 0? Then it must get none by use: the next owner would not miss it. */
+  /** True if the sidecar's equal allowance is 0. It must then get none by use: the next owner would not miss it. */
   lacksAllowance(id: string): boolean {
     return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
   }
 
-  /** Did the sidecar join without an allowance, while others have allowances from an earlier owner? */
+  /** True if the sidecar joined without an allowance, while others have allowances from an earlier owner. */
   isNewAmongOld(id: string): boolean {
     return this.#members.get(id)?.isNewAmongOld === true;
   }
@@ -160,6 +163,7 @@ export class LimitShares {
     const isNewAmongOld =
       known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.#inherited > 0);
     this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
+    // A sidecar that was missing continues as a disconnected one, until it acknowledges an answer.
     const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
     this.allowances.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
@@ -173,37 +177,38 @@ export class LimitShares {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
     member.lastSent = this.#grow(id);
-    const goodMs =
-      member.isIdle && this.#members.size <= FEW_SIDECARS ? MOST_GOOD_MS : this.goodMs(member.isIdle);
+    const validityMs =
+      member.isIdle && this.#hasFewMembers ? MAX_VALIDITY_MS : this.validityMs(member.isIdle);
+    // The sidecar repeats this to the next owner, which learns from it how long a missing one may have been refilling.
     const sinceMs = Math.min(
       this.allowances.inUse.sinceMs,
       this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
     );
-    const answer = this.allowances.answer(id, member.lastSent, goodMs, nowMs);
+    const answer = this.allowances.answer(id, member.lastSent, validityMs, nowMs);
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
   /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next answer. */
   takeChanged(): readonly string[] {
-    if (!this.#isChanged || this.#members.size > FEW_SIDECARS) return [];
+    if (!this.#isChanged || !this.#hasFewMembers) return [];
     this.#isChanged = false;
     return [...this.#members]
       .filter(([id, { lastSent }]) => Math.abs(this.#grow(id) - lastSent) > ROUNDING)
       .map(([id]) => id);
   }
 
-  /** Lowers the fraction of the limit that is assumed for missing sidecars. It must be above 0. */
-  assume(part: number): void {
-    this.#isChanged ||= part < this.#assumed;
-    this.#assumed = Math.min(this.#assumed, part);
+  /** Lowers the fraction of the limit that is assumed for missing sidecars. See `Takeover.missingFraction`. */
+  lowerMissingFraction(fraction: number): void {
+    this.#isChanged ||= fraction < this.#missingFraction;
+    this.#missingFraction = Math.min(this.#missingFraction, fraction);
   }
 
   /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
   allReported(nowMs: number): number {
     // Without this condition, a restart of all processes would be charged a day's refill.
-    const unaccounted = this.#isOutageKnown ? this.missingEqual + this.missingAllowances(0) : 0;
-    const units = unaccounted * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
-    this.#assumed = 0;
+    const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
+    const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
+    this.#missingFraction = 0;
     this.#isChanged = true;
     return units;
   }
@@ -213,14 +218,14 @@ export class LimitShares {
     if (!this.#members.delete(id)) return 0;
     this.allowances.sweep(nowMs);
     const inUse = this.allowances.inUseOf(id);
-    this.#gone += this.allowances.allowanceOf(id);
+    this.#ofDead += this.allowances.allowanceOf(id);
     this.allowances.remove(id);
     this.#isChanged = true;
     return inUse === undefined ? 0 : inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs);
   }
 
   /** Records units that may have been spent from buckets that the owner has never seen. */
-  lose(units: number, nowMs: number): void {
+  addLostUnits(units: number, nowMs: number): void {
     this.#lost = { units: Math.min(this.#limit.burst, this.lostUnits(nowMs) + units), atMs: nowMs };
   }
 
@@ -229,18 +234,23 @@ export class LimitShares {
     return Math.max(0, Math.ceil(this.#lost.units - refilledIn(this.#limit, nowMs - this.#lost.atMs)));
   }
 
+  get #hasFewMembers(): boolean {
+    return this.#members.size <= this.owner.tuning.shares.fewSidecars;
+  }
+
   #grow(id: string): number {
     return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
   }
 
+  /** Counts an equal allowance from an earlier owner, so that it is no longer assumed for the missing sidecars. */
   #inherit({ part, silentMs }: EqualAllowanceReport, nowMs: number): void {
     // A restarted sidecar reports its allowance again. Counted twice, it would hide a missing sidecar.
-    const again = Math.min(part, this.#gone);
-    this.#gone -= again;
+    const again = Math.min(part, this.#ofDead);
+    this.#ofDead -= again;
     this.#inherited += part - again;
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
-    // Allow for the report's time in flight, and for shares that expired a little earlier.
-    this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.goodMs);
+    // Allow for the report's time in transit, and for shares that expired a little earlier.
+    this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.validityMs);
   }
 }

@@ -1,8 +1,8 @@
 // The timed leases of one bucket that sidecars of earlier versions still hold during an upgrade.
 // Invariant: a lease counts until another one replaces it, or until it has certainly expired.
 
-import { LEASE_MEMORY_MS } from '../protocol/clocks.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
+import { LEASE_MEMORY_MS } from '../protocol/safety.ts';
 
 export class OldLeases {
   readonly #leases = new Map<string, BucketPart & { readonly untilMs: number }>();

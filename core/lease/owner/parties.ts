@@ -3,21 +3,14 @@
 
 import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
-
-/** The sums are cached this long, plus a little for each sidecar. */
-const SUM_MS = 20;
-/** A sidecar counts as busy unless it used this many standard deviations less than the busy ones of its party. */
-const CHANCE = 3;
-/** With this, 5 % less use than the top party counts as about half. Else thresholds and rounds are too coarse. */
-const STEEPNESS = 12;
-/** Few sidecars wait less than this fraction of the usual time. */
-const FREQUENT = 0.25;
+import type { OwnerTuning } from './tuning.ts';
 
 /** A sidecar's recent use plus the units that it holds, and the usual cost of its calls. */
 export type RecentUnits = { readonly units: number; readonly typical: number };
 
 /** What the owner knows of sidecars. */
-export type PartySources = {
+type PartySources = {
+  readonly tuning: OwnerTuning['parties'];
   weightOf(id: string, namespace: string): number;
   recentUnitsOf(id: string, nowMs: number): RecentUnits;
 };
@@ -71,19 +64,21 @@ export class Parties {
     const { units, typical } = this.#sources.recentUnitsOf(id, nowMs);
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return units;
+    const { deviations, steepness } = this.#sources.tuning;
     const busy = sums.squares / sums.units;
-    const own = Math.min(1, (units + CHANCE * Math.sqrt(busy * typical)) / busy);
-    return this.#mostUnits * (own * this.#nearness(sums)) ** STEEPNESS;
+    const own = Math.min(1, (units + deviations * Math.sqrt(busy * typical)) / busy);
+    return this.#mostUnits * (own * this.#nearness(sums)) ** steepness;
   }
 
   /** The factor by which this sidecar waits longer for its round than others. */
   slownessOf(id: string, nowMs: number): number {
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return 1;
+    const { frequent, steepness } = this.#sources.tuning;
     const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
     // Frequent rounds lose more to latency, so let a party that is behind catch up. If all parties did, rounds would
     // save no reports.
-    return slowness < FREQUENT ? slowness * this.#nearness(sums) ** STEEPNESS : slowness;
+    return slowness < frequent ? slowness * this.#nearness(sums) ** steepness : slowness;
   }
 
   /** The party's use per weight, relative to the highest: from 0 to 1. */
@@ -93,7 +88,7 @@ export class Parties {
 
   /** The sums of the sidecar's party; undefined if only its own use counts. */
   #sumsOf(id: string, nowMs: number): Sums | undefined {
-    if (nowMs >= this.#summedMs + SUM_MS + this.#members.size / 4) this.#sum(nowMs);
+    if (nowMs >= this.#summedMs + this.#sources.tuning.cacheMs + this.#members.size / 4) this.#sum(nowMs);
     const sums = this.#isEven ? undefined : this.#members.get(id)?.sums;
     return sums !== undefined && sums.squares > 0 ? sums : undefined;
   }

@@ -1,28 +1,27 @@
 // When the owner recalls the shares of a bucket for a call that lacks units, and how long that call waits.
-// Invariant: calls start at most one recall in PAUSE_MS. Each recall costs a message for every sidecar that it reaches.
+// Invariant: calls start at most one recall in `pauseMs`. Each recall costs a message for every sidecar that it reaches.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-
-/** The longest that a call waits for recalled units. */
-const RECALL_MS = 120;
-/** The same for slow limits, where a denial would last hours. */
-export const SLOW_RECALL_MS = 1_000;
-/** The shortest time between two recalls. */
-const PAUSE_MS = 250;
+import type { OwnerTuning } from './tuning.ts';
 
 /** The recalls of one bucket. */
 export class Recall {
+  readonly #tuning: OwnerTuning['recall'];
   #atMs = Number.NEGATIVE_INFINITY;
   #requestedBy = '';
   #upTo = 0;
   #cameBackAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(tuning: OwnerTuning['recall']) {
+    this.#tuning = tuning;
+  }
 
   /** Recalls the shares of sidecars with a weight of at most `upTo`. Returns until when the call waits for them. */
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
     this.#upTo = upTo;
     this.#requestedBy = id;
-    return nowMs + waitMsOf(limit);
+    return nowMs + this.#waitMsOf(limit);
   }
 
   /** Did the last recall include sidecars of this weight? */
@@ -36,13 +35,15 @@ export class Recall {
 
   /** Is a recall running? Returned units then go to reserve requests, not to new leases. */
   isOn({ isSlow }: SharedLimit, nowMs: number): boolean {
-    return nowMs < this.#atMs + (isSlow && !this.#hasComeBack ? SLOW_RECALL_MS : RECALL_MS);
+    return (
+      nowMs < this.#atMs + (isSlow && !this.#hasComeBack ? this.#tuning.slowWaitMs : this.#tuning.waitMs)
+    );
   }
 
   /** Until when a call of this sidecar waits for the current recall; undefined if it is time to `begin` a new one. */
   comesByMs(id: string, limit: SharedLimit, nowMs: number): number | undefined {
-    const waitMs = waitMsOf(limit);
-    const nextMs = this.#atMs + PAUSE_MS;
+    const waitMs = this.#waitMsOf(limit);
+    const nextMs = this.#atMs + this.#tuning.pauseMs;
     if (limit.isSlow && waitMs > 0) {
       if (this.#hasComeBack) return nowMs < nextMs ? nextMs : undefined;
       return nowMs < nextMs + waitMs ? this.#atMs + waitMs : undefined;
@@ -51,6 +52,12 @@ export class Recall {
     // The returned units may have gone to other calls. Then this call may start the next recall, once.
     const isNext = waitMs > 0 && !this.isOn(limit, nowMs) && id !== this.#requestedBy;
     return isNext ? nextMs : this.#atMs + waitMs;
+  }
+
+  /** A queued call keeps its position, so it need not wait before it joins the queue. */
+  #waitMsOf({ isBudget, queues, isSlow }: SharedLimit): number {
+    if (queues && !isBudget) return 0;
+    return isSlow ? this.#tuning.slowWaitMs : this.#tuning.waitMs;
   }
 
   get #hasComeBack(): boolean {
@@ -75,10 +82,4 @@ export function recalledUpTo(
       return leased >= 2 * units;
     });
   return isSlow || last === undefined ? Number.POSITIVE_INFINITY : last.weight;
-}
-
-/** A queued call keeps its position, so it need not wait before it joins the queue. */
-function waitMsOf({ isBudget, queues, isSlow }: SharedLimit): number {
-  if (queues && !isBudget) return 0;
-  return isSlow ? SLOW_RECALL_MS : RECALL_MS;
 }

@@ -1,6 +1,12 @@
-// The reserve requests that an owner has granted. Invariants:
-// - A grant is sent only after its use is saved. If it is sent again, it keeps the age of its first reply.
-// - While it is in flight it still takes room in the bucket, so that a delayed burst cannot add to a refilled one.
+// The reserve requests that an owner has granted. A grant is charged at once, but its sidecar uses it later:
+//
+//   `granted` in free-units.ts = the cost of the grants that are neither acknowledged nor expired
+//
+// Until then the bucket does not refill into their room, so a delayed burst cannot add to a refilled one. A grant is
+// sent only after its usage is saved. If it is sent again, it keeps the age of its first reply.
+//
+// Example: 20 a second, and a full bucket. The owner grants 20, and the reply takes 900 ms. The level stays 0 until the
+// sidecar acknowledges the grant. Otherwise 18 more could be granted, and 38 would be used within a moment.
 
 import { toAmount } from '../../call/cost.ts';
 import type { Chain } from '../../chain/chain.ts';
@@ -8,17 +14,16 @@ import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
 import type { DueUse } from '../../key/durable-use.ts';
-import { GRANT_MEMORY_MS } from '../protocol/clocks.ts';
+import { GRANT_MEMORY_MS } from '../protocol/safety.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
+import type { OwnerContext } from './owner-context.ts';
 import { type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
 import type { ShardShares } from './shard-shares.ts';
-
-/** While a write of more records than this is running, the due use is not recomputed for each report. */
-const MANY_RECORDS = 1_024;
 
 /** The grants of one shard. */
 export class ReserveGrants {
   readonly #decider: Decider;
+  readonly #manyRecords: number;
   readonly #shares: Pick<ShardShares, 'settled'>;
   /** Grants that have not been sent yet. */
   readonly #unsaved = new Set<OpenRequest>();
@@ -27,8 +32,9 @@ export class ReserveGrants {
   #isSaving = false;
   #due: DueUse | undefined;
 
-  constructor(decider: Decider, shares: Pick<ShardShares, 'settled'>) {
+  constructor({ decider, tuning }: OwnerContext, shares: Pick<ShardShares, 'settled'>) {
     this.#decider = decider;
+    this.#manyRecords = tuning.shard.manyRecords;
     this.#shares = shares;
   }
 
@@ -91,7 +97,7 @@ export class ReserveGrants {
 
   /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
   takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
-    const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > MANY_RECORDS;
+    const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
     if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
     const saved: OpenRequest[] = [];
     for (const open of this.#unsaved) {

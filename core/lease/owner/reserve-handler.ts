@@ -3,7 +3,6 @@
 // - No new call is granted before the owner has the sidecar's policies, and the grants of earlier owners have expired.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
-import type { Decider } from '../../decide/decider.ts';
 import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
 import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
@@ -14,47 +13,25 @@ import { afterWait, type ReserveRequest, type SidecarReport } from '../protocol/
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { ChunkHolder } from './chunk-holder.ts';
+import type { OwnerContext } from './owner-context.ts';
 import type { OwnerSession } from './owner-session.ts';
 import type { ReserveGrants } from './reserve-grants.ts';
 import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
-import type { CallAtOwner, ShardShares, Sidecars } from './shard-shares.ts';
+import type { CallAtOwner, ShardShares } from './shard-shares.ts';
 import type { SlotLeases } from './slot-leases.ts';
-import type { Takeover } from './takeover.ts';
-
-/** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
-const APPLY_TIMEOUT_MS = 1_500;
-
-/** The longest wait for a new owner to learn what is left. A call waits as long for its allowance to fill. */
-const UNKNOWN_HOLD_MS = 15_000;
-/** The most requests that wait for that, and how often each is checked. There may be thousands of reports a second. */
-const MAX_UNKNOWN_HOLDS = 1_024;
-const UNKNOWN_RETRY_MS = 100;
-
-/** The longest wait for the hub. It is enough to recall the chunks of other clusters. */
-const DRAW_HOLD_MS = 3_000;
 
 /** The state of the `ShardOwner` that the handler works on. */
-export type ReserveHandlerContext = {
-  readonly decider: Decider;
+type ReserveHandlerContext = OwnerContext & {
   readonly grants: ReserveGrants;
   readonly shares: ShardShares;
   readonly slots: SlotLeases;
   readonly holder: ChunkHolder | undefined;
-  readonly takeover: Takeover;
   readonly sessions: ReadonlyMap<string, OwnerSession>;
-  readonly weightOf: Sidecars['weightOf'];
 };
 
 /** The reserve requests of all sidecars to one shard. */
 export class ReserveHandler {
-  readonly #decider: Decider;
-  readonly #grants: ReserveGrants;
-  readonly #shares: ShardShares;
-  readonly #slots: SlotLeases;
-  readonly #holder: ChunkHolder | undefined;
-  readonly #takeover: Takeover;
-  readonly #sessions: ReserveHandlerContext['sessions'];
-  readonly #weightOf: ReserveHandlerContext['weightOf'];
+  readonly #owner: ReserveHandlerContext;
   /** Requests that wait in the decider's queue. */
   readonly #held = new Map<HeldCall, OpenRequest>();
   /** Requests that the owner cannot decide yet. */
@@ -66,24 +43,8 @@ export class ReserveHandler {
   /** The revision of the active policies; -1 before the first. */
   #revision = -1;
 
-  constructor({
-    decider,
-    grants,
-    shares,
-    slots,
-    holder,
-    takeover,
-    sessions,
-    weightOf,
-  }: ReserveHandlerContext) {
-    this.#decider = decider;
-    this.#grants = grants;
-    this.#shares = shares;
-    this.#slots = slots;
-    this.#holder = holder;
-    this.#takeover = takeover;
-    this.#sessions = sessions;
-    this.#weightOf = weightOf;
+  constructor(owner: ReserveHandlerContext) {
+    this.#owner = owner;
   }
 
   /**
@@ -98,13 +59,13 @@ export class ReserveHandler {
   ): void {
     for (const id of decided) {
       session.requests.forgetDenial(id);
-      this.#grants.release(session.requests.find(id), nowMs);
+      this.#owner.grants.release(session.requests.find(id), nowMs);
     }
     session.requests.forgetBelow(endedBelow);
     for (const request of asks) if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
     for (const { id, usedSoFar, held } of topUps) {
       const state = session.requests.find(id)?.state;
-      if (state?.kind === 'granted') this.#decider.topUp(state.reservation, usedSoFar, nowMs, held);
+      if (state?.kind === 'granted') this.#owner.decider.topUp(state.reservation, usedSoFar, nowMs, held);
     }
     for (const { id, used } of ends) this.#end(session, id, used, nowMs);
     for (const request of asks) if (!request.isRunning) this.#receive(sidecar, session, request, nowMs);
@@ -112,14 +73,14 @@ export class ReserveHandler {
 
   /** Decides the waiting requests that can be decided now. */
   decideWaiting(nowMs: number): void {
-    this.#grants.releaseExpired(nowMs);
+    this.#owner.grants.releaseExpired(nowMs);
     // Iterate over a copy: requests that must keep waiting are added again.
     for (const open of [...this.#early]) {
       if (!this.#canDecide(open, nowMs)) continue;
       this.#early.delete(open);
       this.#decide(open, nowMs);
     }
-    for (const { held, decision } of this.#decider.wake(nowMs)) {
+    for (const { held, decision } of this.#owner.decider.wake(nowMs)) {
       const open = this.#held.get(held);
       this.#held.delete(held);
       if (open === undefined) throw new Error('the decider woke a held call that has no reserve request');
@@ -137,17 +98,17 @@ export class ReserveHandler {
   /** Cleans up after a request that has ended, in any state. */
   close(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
     this.#early.delete(open);
-    this.#grants.end(open, used, nowMs);
+    this.#owner.grants.end(open, used, nowMs);
     const { state } = open;
     if (state.kind === 'held') {
       this.#held.delete(state.held);
-      this.#decider.giveUp(state.held);
+      this.#owner.decider.giveUp(state.held);
     }
   }
 
   /** Denies the grants that waited for a write that failed. */
   useNotSaved(nowMs: number): void {
-    for (const open of this.#grants.useNotSaved()) {
+    for (const open of this.#owner.grants.useNotSaved()) {
       this.close(open, UNSENT, nowMs);
       this.#deny(open, denyUnsaved(open.request.callerHash), nowMs);
     }
@@ -156,18 +117,18 @@ export class ReserveHandler {
   /** Call this when new policies become active. Sidecars then get some time to apply them. */
   policiesChanged(revision: number, nowMs: number): void {
     this.#revision = revision;
-    this.#appliedByMs = nowMs + APPLY_TIMEOUT_MS;
+    this.#appliedByMs = nowMs + this.#owner.tuning.requests.applyTimeoutMs;
   }
 
   /** The first time after `afterMs` at which a waiting request may become decidable; Infinity for none. */
   nextRetryMs(afterMs: number): number {
     if (this.#early.size === 0) return Number.POSITIVE_INFINITY;
-    const times = [this.#takeover.grantsFromMs, this.#appliedByMs, this.#comesByMs];
+    const times = [this.#owner.takeover.grantsFromMs, this.#appliedByMs, this.#comesByMs];
     return Math.min(...times.filter((atMs) => atMs > afterMs));
   }
 
   get #rules(): readonly LimitRule[] {
-    return this.#decider.policySet?.rules ?? [];
+    return this.#owner.decider.policySet?.rules ?? [];
   }
 
   #receive(sidecar: string, session: OwnerSession, request: ReserveRequest, nowMs: number): void {
@@ -179,7 +140,7 @@ export class ReserveHandler {
     }
     const known = session.requests.find(request.id);
     if (known !== undefined) {
-      const sent = this.#grants.sentGrantOf(known);
+      const sent = this.#owner.grants.sentGrantOf(known);
       if (sent !== undefined) session.answer(sent);
       return;
     }
@@ -204,15 +165,15 @@ export class ReserveHandler {
     const { sidecar, request, state } = open;
     if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
     // Under older policies, a new limit would not count the call.
-    if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
+    if (this.#revision < (this.#owner.sessions.get(sidecar)?.revision ?? 0)) return false;
     if (request.isRunning) return true;
     // A grant of the earlier owner may still be used, and would add to this one.
-    if (nowMs < this.#takeover.grantsFromMs) return false;
+    if (nowMs < this.#owner.takeover.grantsFromMs) return false;
     if (this.#isOutdated(open)) return nowMs >= this.#appliedByMs;
     // A missing sidecar may still run calls, whose slots would be granted twice.
-    if (!this.#takeover.hasMissing) return true;
+    if (!this.#owner.takeover.hasMissing) return true;
     return !this.#rules.some(
-      (rule) => request.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs),
+      (rule) => request.rules.includes(rule.id) && this.#owner.takeover.isInDoubt(rule, nowMs),
     );
   }
 
@@ -221,8 +182,8 @@ export class ReserveHandler {
    * itself, unless the limit is in a policy that this owner cannot read.
    */
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
-    const isPartial = this.#decider.policySet?.isPartial === true;
-    if (!isPartial && this.#sessions.get(sidecar)?.revision === this.#revision) return false;
+    const isPartial = this.#owner.decider.policySet?.isPartial === true;
+    if (!isPartial && this.#owner.sessions.get(sidecar)?.revision === this.#revision) return false;
     const active = new Set(this.#rules.map(({ id }) => id));
     return request.rules.some((id) => !active.has(id));
   }
@@ -230,10 +191,10 @@ export class ReserveHandler {
   #decide(open: OpenRequest, nowMs: number): void {
     const request = afterWait(open.request, nowMs - open.sinceMs);
     const decideRequest = toDecideRequest(request, (rule) =>
-      this.#weightOf(open.sidecar, request.call.tenant, rule),
+      this.#owner.weightOf(open.sidecar, request.call.tenant, rule),
     );
     if (open.request.isRunning) {
-      this.#decided(open, this.#decider.resume(decideRequest, nowMs), nowMs);
+      this.#decided(open, this.#owner.decider.resume(decideRequest, nowMs), nowMs);
       return;
     }
     if (this.#isOutdated(open)) {
@@ -252,16 +213,23 @@ export class ReserveHandler {
   /** The decision; undefined while the request waits for recalled units, the hub, or missing sidecars to report. */
   #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
     const requested = toRequestedCall(open);
-    const { forOthers, isUnknown, ...outlook } = this.#shares.beforeRequest(requested, nowMs);
+    const { forOthers, isUnknown, ...outlook } = this.#owner.shares.beforeRequest(requested, nowMs);
     const drawnByMs = this.#drawnByMs(open, requested, nowMs);
-    const comesByMs = Math.max(outlook.comesByMs, this.#slots.beforeRequest(requested, nowMs), drawnByMs);
-    const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
-    const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
-    if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
+    const comesByMs = Math.max(
+      outlook.comesByMs,
+      this.#owner.slots.beforeRequest(requested, nowMs),
+      drawnByMs,
+    );
+    const mayHold = isUnknown && this.#early.size < this.#owner.tuning.requests.maxWaiting;
+    const heldUntilMs = mayHold ? open.sinceMs + this.#owner.tuning.requests.unknownHoldMs : nowMs;
+    if (heldUntilMs > nowMs) this.#owner.sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
     if (comesByMs > nowMs)
       this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
     if (Math.max(comesByMs, heldUntilMs) > nowMs) {
-      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_RETRY_MS };
+      open.state = {
+        kind: 'early',
+        notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + this.#owner.tuning.requests.unknownRetryMs,
+      };
       this.#early.add(open);
       return undefined;
     }
@@ -269,30 +237,35 @@ export class ReserveHandler {
       const drawn = this.#rules.filter(({ id, shape }) => shape.isDrawn && requested.rules.includes(id));
       return { kind: 'deny', denial: denyOwnerless(drawn, open.request.callerHash) };
     }
-    const decision = this.#decider.ownerBuckets.keeping(forOthers, () =>
-      this.#decider.decide(decideRequest, nowMs),
+    const decision = this.#owner.decider.ownerBuckets.keeping(forOthers, () =>
+      this.#owner.decider.decide(decideRequest, nowMs),
     );
-    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(requested, nowMs);
+    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#owner.shares.denied(requested, nowMs);
     return decision;
   }
 
   /** Until when the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided without it. */
   #drawnByMs(open: OpenRequest, requested: CallAtOwner, nowMs: number): number {
-    const outlook = this.#holder?.beforeRequest(requested, nowMs) ?? 'decide';
-    open.drawsUntilMs = outlook === 'decide' ? undefined : (open.drawsUntilMs ?? nowMs + DRAW_HOLD_MS);
-    const mayWait = outlook === 'wait' && this.#early.size < MAX_UNKNOWN_HOLDS;
+    const outlook = this.#owner.holder?.beforeRequest(requested, nowMs) ?? 'decide';
+    open.drawsUntilMs =
+      outlook === 'decide'
+        ? undefined
+        : (open.drawsUntilMs ?? nowMs + this.#owner.tuning.requests.drawHoldMs);
+    const mayWait = outlook === 'wait' && this.#early.size < this.#owner.tuning.requests.maxWaiting;
     if (!mayWait || open.drawsUntilMs === undefined) return nowMs;
-    this.#sessions.get(open.sidecar)?.hold(open.drawsUntilMs, nowMs);
+    this.#owner.sessions.get(open.sidecar)?.hold(open.drawsUntilMs, nowMs);
     return open.drawsUntilMs;
   }
 
   /** Was a held call denied, or its output cap lowered, while its chunk has run short? */
   #lacksChunk(open: OpenRequest, decision: Woken['decision'], nowMs: number): boolean {
-    if (this.#holder === undefined) return false;
+    if (this.#owner.holder === undefined) return false;
     const cap = decision.kind === 'allow' ? decision.cap?.tokens : undefined;
     const isLowered = cap !== undefined && cap < (open.request.output?.tokens ?? 0);
     const isUsedUp = decision.kind === 'deny' && decision.denial.reason === 'BUDGET_EXHAUSTED';
-    return (isLowered || isUsedUp) && this.#holder.beforeRequest(toRequestedCall(open), nowMs) !== 'decide';
+    return (
+      (isLowered || isUsedUp) && this.#owner.holder.beforeRequest(toRequestedCall(open), nowMs) !== 'decide'
+    );
   }
 
   #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
@@ -301,20 +274,20 @@ export class ReserveHandler {
       this.#deny(open, final.denial, nowMs);
       return;
     }
-    this.#shares.granted(toRequestedCall(open), nowMs);
-    this.#grants.add(open, final, nowMs);
+    this.#owner.shares.granted(toRequestedCall(open), nowMs);
+    this.#owner.grants.add(open, final, nowMs);
   }
 
   /** Undoes the decision on a held request. It is decided again, with its sidecar's new policies or a larger chunk. */
   #undo(open: OpenRequest, decision: Woken['decision'], nowMs: number): void {
-    if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
+    if (decision.kind === 'allow') this.#owner.decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };
     this.#early.add(open);
   }
 
   #deny(open: OpenRequest, denial: Denial, nowMs: number): void {
     const { sidecar, request } = open;
-    const session = this.#sessions.get(sidecar);
+    const session = this.#owner.sessions.get(sidecar);
     const answer = {
       kind: 'refused',
       id: request.id,

@@ -1,28 +1,10 @@
 // Serves the sidecars of a crowded bucket in rounds (docs/project/lease-design.md). The owner sends each sidecar the time
 // when the bucket will have refilled for it. So it gets one or two reports a second from each, not one per call.
-// Invariant: rounds only delay requests and leases, each wait by MOST_DENIED_MS at most. They add no units.
+// Invariant: rounds only delay requests and leases, each wait by `maxDeniedMs` at most. They add no units.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { leasable, MOST_DENIED_MS } from './share-size.ts';
-
-/** A sidecar that is this late loses its round. */
-const LATE_MS = 150;
-/** A report may take the round this early. */
-const EARLY_MS = 50;
-/** One round leases to all sidecars together at most what refills in this time. */
-const ROUND_MS = 1_000;
-/** Rounds end this long after the last wait. */
-const OVER_MS = 2_000;
-/** A sidecar that got nothing waits as if it had got this fraction of a round. */
-const LEAST_TAKEN = 0.25;
-/** Rounds leave this fraction of the bucket, or of ROUND_MS of refill if less: sidecars do not arrive evenly. */
-const CUSHION = 0.25;
-/**
- * While the bucket is full, waits halve in about this time. While it is empty they double, up to their unscaled length.
- * A wait takes effect only when it ends, so faster scaling would make sidecars arrive in waves.
- */
-const SCALING_MS = 1_100;
-const LEAST_SCALE = 0.01;
+import { leasable } from './share-size.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 /** A sidecar that has had its round, and the current status of the bucket. */
 export type NextRound = {
@@ -40,13 +22,9 @@ export type NextRound = {
 /** Since a sidecar was last given a round: the units that it got, and whether any of its calls lacked units. */
 type Tally = { taken: number; hasLacked: boolean };
 
-/** Units that all sidecars together should hold during rounds. */
-export function leasableInRounds(limit: SharedLimit): number {
-  return Math.min(leasable(limit, limit.burst), refilledIn(limit, ROUND_MS));
-}
-
 /** The rounds at one bucket. */
 export class Rounds {
+  readonly #tuning: OwnerTuning;
   readonly #rounds = new Map<string, { readonly atMs: number; readonly units: number }>();
   readonly #tallies = new Map<string, Tally>();
   /** The units of all scheduled rounds. */
@@ -56,20 +34,26 @@ export class Rounds {
   /** Scales all waits, up to 1. Some waiting sidecars want less than their round, and the bucket must not overflow. */
   #scale = 1;
 
-  constructor(nowMs: number) {
+  constructor(tuning: OwnerTuning, nowMs: number) {
+    this.#tuning = tuning;
     this.#lastAtMs = nowMs;
     this.#sweptMs = nowMs;
   }
 
-  /** Has no sidecar had to wait recently? */
+  /** Units that all sidecars together should hold during rounds. */
+  leasable(limit: SharedLimit): number {
+    return Math.min(leasable(limit, limit.burst), refilledIn(limit, this.#tuning.rounds.roundMs));
+  }
+
+  /** True if no sidecar has had to wait recently. */
   isOver(nowMs: number): boolean {
-    return nowMs >= this.#lastAtMs + OVER_MS;
+    return nowMs >= this.#lastAtMs + this.#tuning.rounds.endMs;
   }
 
   /** How long the sidecar must still wait; 0 if its round has come or it has none. */
   waitMs(id: string, nowMs: number): number {
     const waitMs = (this.#rounds.get(id)?.atMs ?? nowMs) - nowMs;
-    return waitMs > EARLY_MS ? waitMs : 0;
+    return waitMs > this.#tuning.rounds.earlyMs ? waitMs : 0;
   }
 
   /** Counts units that the sidecar got. Negative units were returned. */
@@ -94,20 +78,23 @@ export class Rounds {
     { perMs }: SharedLimit,
     nowMs: number,
   ): number {
+    const { earlyMs, minTaken, cushion, roundMs } = this.#tuning.rounds;
     const { taken, hasLacked } = this.#tallyOf(id);
     const size = Math.max(1, level + room);
     this.forget(id);
-    if (nowMs >= this.#sweptMs + EARLY_MS) this.#sweep(Math.max(0, level) / size, nowMs);
+    if (nowMs >= this.#sweptMs + earlyMs) this.#sweep(Math.max(0, level) / size, nowMs);
     if (!hasLacked && !(isBusy && taken > 0)) return 0;
     const all = this.#units + units;
-    const weight = Math.max(LEAST_TAKEN, (taken * (this.#rounds.size + 1)) / all);
-    const missing = all + CUSHION * Math.min(size, perMs * ROUND_MS) - level;
-    const waitMs = Math.floor(Math.min((this.#scale * slowness * weight * missing) / perMs, MOST_DENIED_MS));
+    const weight = Math.max(minTaken, (taken * (this.#rounds.size + 1)) / all);
+    const missing = all + cushion * Math.min(size, perMs * roundMs) - level;
+    const waitMs = Math.floor(
+      Math.min((this.#scale * slowness * weight * missing) / perMs, this.#tuning.shares.maxDeniedMs),
+    );
     if (waitMs <= 0) return 0;
     this.#rounds.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;
     // Otherwise one busy sidecar at a full bucket would wait a moment each time, and rounds would never end.
-    if (waitMs <= EARLY_MS) return 0;
+    if (waitMs <= earlyMs) return 0;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + waitMs);
     return waitMs;
   }
@@ -121,10 +108,11 @@ export class Rounds {
 
   /** Rescales the waits and drops missed rounds. `fullness` is that of the bucket, from 0 to 1. */
   #sweep(fullness: number, nowMs: number): void {
-    const steps = Math.min(1, (nowMs - this.#sweptMs) / SCALING_MS);
-    this.#scale = Math.max(LEAST_SCALE, Math.min(1, this.#scale * 2 ** (steps * (1 - 2 * fullness))));
+    const { scalingMs, minScale, lateMs } = this.#tuning.rounds;
+    const steps = Math.min(1, (nowMs - this.#sweptMs) / scalingMs);
+    this.#scale = Math.max(minScale, Math.min(1, this.#scale * 2 ** (steps * (1 - 2 * fullness))));
     this.#sweptMs = nowMs;
-    for (const [id, { atMs }] of this.#rounds) if (nowMs >= atMs + LATE_MS) this.forget(id);
+    for (const [id, { atMs }] of this.#rounds) if (nowMs >= atMs + lateMs) this.forget(id);
   }
 
   #tallyOf(id: string): Tally {

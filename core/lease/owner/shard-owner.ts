@@ -15,6 +15,7 @@ import type { ShareAnswers } from '../protocol/share-messages.ts';
 import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
 import { type HeldShare, isOfSlots, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
+import type { OwnerContext } from './owner-context.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
@@ -22,6 +23,7 @@ import type { RequestCount } from './reserve-requests.ts';
 import { type LeasedShare, ShardShares } from './shard-shares.ts';
 import { SlotLeases } from './slot-leases.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
+import { OWNER_TUNING, type OwnerTuning } from './tuning.ts';
 
 /** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
 export type SidecarAtOwner = {
@@ -30,11 +32,6 @@ export type SidecarAtOwner = {
   /** By rule. */
   readonly counts: ReadonlyMap<string, RequestCount>;
 };
-
-/** How often reservations of long calls are renewed and full buckets are evicted. */
-const SWEEP_INTERVAL_MS = 5_000;
-
-const CHARGE_INTERVAL_MS = 1_000;
 
 /** Bounds for all shards of a replica together. docs/kubernetes/security.md#memory-bounds lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
@@ -47,6 +44,7 @@ export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
+  readonly #tuning: OwnerTuning;
   readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
   readonly #slots: SlotLeases;
@@ -76,37 +74,42 @@ export class ShardOwner {
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
-    const notify = (sidecar: string): void => this.#sessions.get(sidecar)?.sendShares();
-    this.#slots = new SlotLeases(this.#decider.ownerBuckets, this.#takeover, notify);
+    this.#tuning = start.tuning ?? OWNER_TUNING;
+    const context: OwnerContext = {
+      decider: this.#decider,
+      takeover: this.#takeover,
+      tuning: this.#tuning,
+      notify: (sidecar) => this.#sessions.get(sidecar)?.sendShares(),
+      weightOf: (sidecar, namespace, rule) =>
+        this.#priority.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule),
+    };
+    this.#slots = new SlotLeases(context);
     for (const share of start.heldShares ?? []) if (start.expected.has(share.sidecar)) this.#inherit(share);
     this.#supportsShares = start.supportsShares === true;
     this.#leasesSlots = this.#supportsShares && start.concurrencyShares !== 'off';
-    this.#shares = new ShardShares(
-      this.#decider.ownerBuckets,
-      this.#takeover,
-      { notify, weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule) },
-      nowMs,
-    );
-    this.#grants = new ReserveGrants(this.#decider, this.#shares);
-    if (start.chunks?.kind === 'hub') this.ledger = new ChunkLedger(this.#decider, start.chunks);
-    else this.holder = this.#createHolder(start);
-    this.#handler = new ReserveHandler({
-      decider: this.#decider,
-      grants: this.#grants,
-      shares: this.#shares,
-      slots: this.#slots,
-      holder: this.holder,
-      takeover: this.#takeover,
-      sessions: this.#sessions,
-      weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
-    });
+    this.#shares = new ShardShares(context, nowMs);
+    this.#grants = new ReserveGrants(context, this.#shares);
+    if (start.chunks?.kind === 'hub') this.ledger = new ChunkLedger(context, start.chunks);
+    else
+      this.holder = new ChunkHolder(start.shard, start.chunks?.id, {
+        ...context,
+        recall: (slot, atMs) => this.#shares.recallAll(slot, atMs),
+        waiting: () => this.#handler.drawing,
+      });
+    const parts = { grants: this.#grants, shares: this.#shares, slots: this.#slots, holder: this.holder };
+    this.#handler = new ReserveHandler({ ...context, ...parts, sessions: this.#sessions });
     this.#wokenAtMs = nowMs;
-    this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
-    this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
+    this.#nextSweepMs = nowMs + this.#tuning.shard.sweepMs;
+    this.#nextChargeMs = nowMs + this.#tuning.shard.chargeMs;
   }
 
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
+  }
+
+  /** Everything that accounts for units, to be read only. The simulations assert its equations after every step. */
+  get accounts() {
+    return { decider: this.#decider, shares: this.#shares, slots: this.#slots, sessions: this.#sessions };
   }
 
   /** The number of keys with this level of trust that have their own bucket. */
@@ -264,17 +267,17 @@ export class ShardOwner {
     const isNewPeriod = this.#setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
     if (nowMs >= this.#nextChargeMs) {
-      this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
+      this.#nextChargeMs = nowMs + this.#tuning.shard.chargeMs;
       this.#decider.chargeRunning(nowMs);
     }
     if (nowMs >= this.#nextSweepMs) {
-      this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
+      this.#nextSweepMs = nowMs + this.#tuning.shard.sweepMs;
       this.#renew(nowMs);
       // After a long freeze, the sweep would end reservations that still take room in their buckets.
       this.#grants.releaseExpired(nowMs);
       this.#decider.sweep(nowMs);
     }
-    if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
+    if (nowMs >= this.#shares.nextSweepMs) this.#shares.sweep(this.#sessions.size, nowMs);
     if (nowMs >= this.#slots.nextSweepMs) this.#slots.sweep(nowMs);
     this.holder?.wake(isNewPeriod, nowMs);
     this.#decideAndReply(nowMs);
@@ -340,19 +343,10 @@ export class ShardOwner {
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
   }
 
-  #createHolder({ shard, chunks }: OwnerStart): ChunkHolder {
-    return new ChunkHolder(shard, chunks?.id, {
-      decider: this.#decider,
-      takeover: this.#takeover,
-      recall: (slot, nowMs) => this.#shares.recallAll(slot, nowMs),
-      waiting: () => this.#handler.drawing,
-    });
-  }
-
   /** The timer may be late, so that reports are read first. */
   #catchUp(nowMs: number): void {
     if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
-    if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
+    if (nowMs >= this.#shares.nextSweepMs) this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
   /** When the next override expires, in monotonic time. */
@@ -367,7 +361,7 @@ export class ShardOwner {
     const { policySet } = this.#decider;
     this.#decider.setWallClock(nowMs, wallMs);
     if (this.#decider.policySet !== policySet) this.#applyToShares(nowMs);
-    if (isNewPeriod) this.#sweepShares(nowMs);
+    if (isNewPeriod) this.#shares.sweep(this.#sessions.size, nowMs);
     return isNewPeriod;
   }
 
@@ -404,19 +398,11 @@ export class ShardOwner {
     return session;
   }
 
-  #weightOf(sidecar: string, namespace: string, rule: LimitRule): number {
-    return this.#priority.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
-  }
-
   /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
     for (const { lastSeenMs, requests } of this.#sessions.values()) {
       for (const open of requests.open) this.#grants.renew(open, lastSeenMs, nowMs);
     }
-  }
-
-  #sweepShares(nowMs: number): void {
-    this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
   #decideAndReply(nowMs: number): void {
@@ -458,10 +444,10 @@ function withRunning(
   return counts;
 }
 
-// Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify it.
-// Invariant: no weight is above the highest one that the policies give in the sidecar's namespace.
-
-/** Valid for one revision of the policies. */
+/**
+ * Caps the priority that a sidecar reports, for one revision of the policies. An owner cannot verify it, because it does
+ * not know the sidecar's labels. No weight is above the highest one that the policies give in the sidecar's namespace.
+ */
 export class CappedPriority {
   readonly #rules: readonly PriorityRule[];
   /** By namespace. */

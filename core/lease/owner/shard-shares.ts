@@ -12,6 +12,12 @@ import type { BucketName } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';
 import type { ReserveRequest } from '../protocol/reserve-messages.ts';
+import {
+  DISCONNECTION_SWEEP_MS,
+  HALF_OF_RATE,
+  IDLE_VALIDITY_MS,
+  MAX_CHARGED_BUCKETS,
+} from '../protocol/safety.ts';
 import type {
   EqualAllowanceAnswer,
   EqualAllowanceReport,
@@ -21,23 +27,12 @@ import type {
   ShareReports,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import { IDLE_GOOD_MS, isLeasable } from '../protocol/shared-limit.ts';
-import { HALF_OF_RATE } from './allowance-table.ts';
+import { isLeasable } from '../protocol/shared-limit.ts';
 import { BucketShares, type Holding } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import type { HeldShare, SidecarDeath } from './held-share.ts';
 import { LimitShares } from './limit-shares.ts';
-import { SLOW_RECALL_MS } from './recall.ts';
-import type { Takeover } from './takeover.ts';
-
-/** `sweep` should be called this often. */
-const SWEEP_MS = 150;
-/** How often unused accounts of buckets are closed. */
-const CLOSE_MS = 2_000;
-/** Accounts take more memory than their bucket. Above this number, none are opened only to record a charge. */
-const MANY_BUCKETS = 4_096;
-/** A new owner waits this long for a missing sidecar. The kubelet may need 90 s to deliver a new CA to it. */
-const MISSING_TIMEOUT_MS = 120_000;
+import type { OwnerContext } from './owner-context.ts';
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedShare = Holding & {
@@ -67,14 +62,6 @@ export type SharesOutlook = {
   readonly isUnknown: boolean;
 };
 
-/** What `ShardShares` needs from the owner's sessions. */
-export type Sidecars = {
-  /** Schedules a reply with the sidecar's shares. */
-  notify(sidecar: string): void;
-  /** The weight of the sidecar's priority under this limit. */
-  weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
-};
-
 /** The shares of one sidecar, and the answers that are due to it. */
 type SidecarAccount = {
   /** By the sidecar's number for the share. */
@@ -91,8 +78,7 @@ type SidecarAccount = {
 
 export class ShardShares {
   readonly #ownerBuckets: OwnerBuckets;
-  readonly #takeover: Takeover;
-  readonly #sidecars: Sidecars;
+  readonly #owner: OwnerContext;
   /** By rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
   /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
@@ -110,17 +96,21 @@ export class ShardShares {
   /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
   #cameBackMs = Number.NEGATIVE_INFINITY;
 
-  constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
-    this.#ownerBuckets = buckets;
-    this.#takeover = takeover;
-    this.#sidecars = sidecars;
+  constructor(owner: OwnerContext, nowMs: number) {
+    this.#owner = owner;
+    this.#ownerBuckets = owner.decider.ownerBuckets;
     this.#sweptMs = nowMs;
     this.#closedMs = nowMs;
   }
 
+  /** The accounts of all buckets that have any. */
+  get buckets(): ReadonlyMap<Slot, BucketShares> {
+    return this.#buckets;
+  }
+
   /** The shares of all sidecars. `silentMs` gives the time since a sidecar's last report. */
   holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedShare[] {
-    const rules = new Set(Array.from(this.#buckets.values(), ({ of }) => of.rule));
+    const rules = new Set(Array.from(this.#buckets.values(), ({ limitShares }) => limitShares.rule));
     const keys = new Map([...rules].flatMap((rule) => [...this.#ownerBuckets.keysOf(rule)]));
     return [...this.#accounts].flatMap(([sidecar, { buckets }]) =>
       [...new Set(buckets.values())].flatMap((bucket) => {
@@ -141,7 +131,9 @@ export class ShardShares {
   }
 
   get nextSweepMs(): number {
-    return this.#sweptMs + (this.#buckets.size === 0 ? CLOSE_MS : SWEEP_MS);
+    return (
+      this.#sweptMs + (this.#buckets.size === 0 ? this.#owner.tuning.shard.closeMs : DISCONNECTION_SWEEP_MS)
+    );
   }
 
   /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
@@ -216,12 +208,12 @@ export class ShardShares {
     account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
     account.overflowed = [];
     for (const report of equalParts) {
-      const of = this.#limits?.get(report.rule);
-      if (of === undefined) continue;
+      const limitShares = this.#limits?.get(report.rule);
+      if (limitShares === undefined) continue;
       if (report.acked === 0 && report.part > 0) this.#cameBackMs = nowMs;
-      this.#chargeAll(of, of.report(sidecar, report, nowMs), nowMs);
-      account.dueLimits.add(of);
-      this.#notifyChanged(of);
+      this.#chargeAll(limitShares, limitShares.report(sidecar, report, nowMs), nowMs);
+      account.dueLimits.add(limitShares);
+      this.#notifyChanged(limitShares);
     }
     for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
@@ -248,7 +240,8 @@ export class ShardShares {
     const buckets = [...dueBuckets];
     if (buckets.some(({ free }) => free.isUnsaved)) return undefined;
     const equalParts = [...dueLimits].flatMap(
-      (of) => of.answer(sidecar, this.#onlyBuckets.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+      (limitShares) =>
+        limitShares.answer(sidecar, this.#onlyBuckets.get(limitShares)?.isCalm(nowMs) ?? true, nowMs) ?? [],
     );
     const shares = buckets.flatMap((bucket) => bucket.answer(sidecar, nowMs) ?? []);
     shares.push(...account.overflowed.splice(0));
@@ -261,7 +254,8 @@ export class ShardShares {
 
   /** Call this once every sidecar that may have an allowance from an earlier owner has reported or is dead. */
   allReported(nowMs: number): void {
-    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allReported(nowMs), nowMs);
+    for (const limitShares of this.#limits?.values() ?? [])
+      this.#chargeAll(limitShares, limitShares.allReported(nowMs), nowMs);
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -279,10 +273,10 @@ export class ShardShares {
     });
     for (const bucket of account.oldLeases)
       if (this.#buckets.get(bucket.free.slot) === bucket)
-        bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
-    for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
-      this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
-      this.#notifyChanged(of);
+        bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.oldLeases, nowMs);
+    for (const limitShares of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
+      this.#chargeAll(limitShares, limitShares.gone(sidecar, nowMs), nowMs);
+      this.#notifyChanged(limitShares);
     }
     return lost;
   }
@@ -290,13 +284,16 @@ export class ShardShares {
   /** Detects disconnected sidecars and closes unused accounts. `reported` counts the sidecars that have reported. */
   sweep(reported: number, nowMs: number): void {
     this.#sweptMs = nowMs;
-    for (const of of this.#limits?.values() ?? []) {
-      of.allowances.sweep(nowMs);
-      if (this.#takeover.hasMissing) of.assume(this.#takeover.missingFraction(of.rule, reported, nowMs));
-      this.#notifyChanged(of);
+    for (const limitShares of this.#limits?.values() ?? []) {
+      limitShares.allowances.sweep(nowMs);
+      if (this.#owner.takeover.hasMissing)
+        limitShares.lowerMissingFraction(
+          this.#owner.takeover.missingFraction(limitShares.rule, reported, nowMs),
+        );
+      this.#notifyChanged(limitShares);
     }
     for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
-    if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
+    if (nowMs >= this.#closedMs + this.#owner.tuning.shard.closeMs) this.#close(nowMs);
   }
 
   /** What the sidecar holds of a budget; undefined for a rate, or if it holds nothing. */
@@ -309,17 +306,18 @@ export class ShardShares {
 
   #replaceLimits(rules: readonly LimitRule[]): void {
     // Only the first rules can have allowances from an earlier owner.
-    const hasMissing = this.#limits === undefined && this.#takeover.hasMissing;
-    for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
+    const hasMissing = this.#limits === undefined && this.#owner.takeover.hasMissing;
+    for (const [id, limitShares] of this.#limits ?? []) this.#retired.set(id, limitShares);
     const limits = new Map<string, LimitShares>();
     for (const rule of rules.filter(isLeasable)) {
-      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasMissing);
+      const limitShares = this.#retired.get(rule.id) ?? new LimitShares(this.#owner, rule, hasMissing);
       this.#retired.delete(rule.id);
-      of.reshape(rule);
-      limits.set(rule.id, of);
+      limitShares.reshape(rule);
+      limits.set(rule.id, limitShares);
     }
     this.#limits = limits;
-    for (const of of this.#retired.values()) of.reshape(rules.find(({ id }) => id === of.rule.id));
+    for (const limitShares of this.#retired.values())
+      limitShares.reshape(rules.find(({ id }) => id === limitShares.rule.id));
   }
 
   #close(nowMs: number): void {
@@ -327,17 +325,17 @@ export class ShardShares {
     for (const [slot, bucket] of this.#buckets) {
       if (this.#isOverflowing(bucket) || !bucket.close(nowMs)) continue;
       this.#buckets.delete(slot);
-      this.#onlyBuckets.delete(bucket.of);
+      this.#onlyBuckets.delete(bucket.limitShares);
       this.#ownerBuckets.unpin(slot);
     }
     if (this.#retired.size === 0) return;
-    const used = new Set(Array.from(this.#buckets.values(), ({ of }) => of));
-    for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
+    const used = new Set(Array.from(this.#buckets.values(), ({ limitShares }) => limitShares));
+    for (const [id, limitShares] of this.#retired) if (!used.has(limitShares)) this.#retired.delete(id);
   }
 
   /** Do sidecars report shares of this overflow bucket? Its accounts do not track those. */
   #isOverflowing(bucket: BucketShares): boolean {
-    return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
+    return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_VALIDITY_MS;
   }
 
   #reportShare(
@@ -346,11 +344,11 @@ export class ShardShares {
     report: ShareReport,
     nowMs: number,
   ): void {
-    const { of, bucket: number } = report;
+    const { of: named, bucket: number } = report;
     const known = buckets.get(number);
     // The accounts may have been closed, and their slot given to another key.
     const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
-    const bucket = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
+    const bucket = isOpen ? known : named && this.#find(named.rule, toWholeCall(named.call), nowMs);
     if (bucket === undefined) return;
     if (report.isOver) buckets.delete(number);
     else buckets.set(number, bucket);
@@ -363,47 +361,67 @@ export class ShardShares {
     }
     this.#ownerBuckets.countUse(bucket.free.slot, bucket.report(sidecar, report, nowMs), nowMs);
     dueBuckets.add(bucket);
-    if (of === undefined) return;
-    const call = toWholeCall(of.call);
+    if (named === undefined) return;
+    const call = toWholeCall(named.call);
     bucket.granter.note(sidecar, call, false);
-    if (bucket.of.limit.isBudget) this.#budgetNames.set(bucket, bucketOfCall(bucket.of.rule, call));
+    if (bucket.limitShares.limit.isBudget)
+      this.#budgetNames.set(bucket, bucketOfCall(bucket.limitShares.rule, call));
   }
 
   /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
-  #releasedByMs({ of, free }: BucketShares, units: number, nowMs: number): number {
+  #releasedByMs({ limitShares, free }: BucketShares, units: number, nowMs: number): number {
     if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
     // While the whole limit is set aside, any wait that a denial announced would be wrong.
-    if (of.missingEqual === HALF_OF_RATE) return nowMs + SWEEP_MS;
-    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.reportedByMs);
+    if (limitShares.missingEqual === HALF_OF_RATE) return nowMs + DISCONNECTION_SWEEP_MS;
+    return Math.max(
+      this.#cameBackMs + this.#owner.tuning.recall.slowWaitMs,
+      this.#owner.takeover.reportedByMs,
+    );
   }
 
   #isUnknown(bucket: BucketShares, sidecar: string, nowMs: number): boolean {
-    const { of } = bucket;
-    if (nowMs >= this.#takeover.startedAtMs + MISSING_TIMEOUT_MS || !of.isNewAmongOld(sidecar)) return false;
-    // Under `Open`, a sidecar that stops waiting allows the call by itself.
-    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !bucket.granter.isLight(nowMs))
+    const { limitShares } = bucket;
+    if (
+      nowMs >= this.#owner.takeover.startedAtMs + this.#owner.tuning.requests.missingTimeoutMs ||
+      !limitShares.isNewAmongOld(sidecar)
+    )
       return false;
-    const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
-    return of.missingEqual > 0 || nowMs < knownMs;
+    // Under `Open`, a sidecar that stops waiting allows the call by itself.
+    if (
+      limitShares.limit.isSlow ||
+      limitShares.rule.shadow ||
+      limitShares.rule.failureMode === 'Open' ||
+      !bucket.granter.isLight(nowMs)
+    )
+      return false;
+    const knownMs = Math.max(
+      this.#cameBackMs + this.#owner.tuning.recall.slowWaitMs,
+      limitShares.emptyAtMs + limitShares.limit.fillMs,
+    );
+    return limitShares.missingEqual > 0 || nowMs < knownMs;
   }
 
   /** Charges every bucket of the limit, because it is unknown which bucket the units were spent from. */
-  #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
+  #chargeAll(limitShares: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
     const { buckets, keys } = this.#ownerBuckets.tables;
-    for (const slot of this.#ownerBuckets.keysOf(of.rule).keys()) {
-      const own = of.unitsIn(of.limitOf(keys.ruleAt(of.rule, slot)), units);
-      if (this.#buckets.size < MANY_BUCKETS || this.#buckets.has(slot) || of.rule.per.length === 0) {
-        this.#bucketAt(of, slot, nowMs).charge(own, nowMs);
+    for (const slot of this.#ownerBuckets.keysOf(limitShares.rule).keys()) {
+      const own = limitShares.scaledTo(limitShares.limitOf(keys.ruleAt(limitShares.rule, slot)), units);
+      if (
+        this.#buckets.size < MAX_CHARGED_BUCKETS ||
+        this.#buckets.has(slot) ||
+        limitShares.rule.per.length === 0
+      ) {
+        this.#bucketAt(limitShares, slot, nowMs).charge(own, nowMs);
         continue;
       }
       // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
       buckets.refill(slot, nowMs);
       buckets.chargeMore(slot, own);
     }
-    of.lose(units, nowMs);
+    limitShares.addLostUnits(units, nowMs);
   }
 
   #accountOf(sidecar: string): SidecarAccount {
@@ -421,12 +439,12 @@ export class ShardShares {
   }
 
   #notify(sidecar: string): SidecarAccount {
-    this.#sidecars.notify(sidecar);
+    this.#owner.notify(sidecar);
     return this.#accountOf(sidecar);
   }
 
-  #notifyChanged(of: LimitShares): void {
-    for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
+  #notifyChanged(limitShares: LimitShares): void {
+    for (const sidecar of limitShares.takeChanged()) this.#notify(sidecar).dueLimits.add(limitShares);
   }
 
   /** The request's buckets that are leased as shares, with the call's cost in each. */
@@ -438,24 +456,32 @@ export class ShardShares {
       const bucket = this.#find(ruleId, call, nowMs);
       return bucket === undefined
         ? []
-        : { bucket, units: Math.min(cost[chargeAtOf(bucket.of.rule)] ?? 0, bucket.free.limit.burst) };
+        : {
+            bucket,
+            units: Math.min(cost[chargeAtOf(bucket.limitShares.rule)] ?? 0, bucket.free.limit.burst),
+          };
     });
   }
 
   #find(ruleId: string, call: Call, nowMs: number): BucketShares | undefined {
-    const of = this.#limits?.get(ruleId);
-    return of && this.#bucketAt(of, this.#ownerBuckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
+    const limitShares = this.#limits?.get(ruleId);
+    return (
+      limitShares &&
+      this.#bucketAt(limitShares, this.#ownerBuckets.tables.keys.slotOf(limitShares.rule, call, nowMs), nowMs)
+    );
   }
 
-  #bucketAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
+  #bucketAt(limitShares: LimitShares, slot: Slot, nowMs: number): BucketShares {
     const known = this.#buckets.get(slot);
     if (known !== undefined) return known;
-    const weightOf = (id: string, namespace: string): number =>
-      this.#sidecars.weightOf(id, namespace, of.rule);
-    const bucket = new BucketShares(of, new FreeUnits(this.#ownerBuckets.tables, slot, of), weightOf, nowMs);
+    const bucket = new BucketShares(
+      limitShares,
+      new FreeUnits(this.#ownerBuckets.tables, slot, limitShares),
+      nowMs,
+    );
     this.#ownerBuckets.pin(slot);
     this.#buckets.set(slot, bucket);
-    if (of.rule.per.length === 0) this.#onlyBuckets.set(of, bucket);
+    if (limitShares.rule.per.length === 0) this.#onlyBuckets.set(limitShares, bucket);
     return bucket;
   }
 }
@@ -473,7 +499,7 @@ function toNoShare(
     leasedTotal: leasedTotal + Math.max(0, -level),
     part: 0,
     share: 0,
-    goodMs: IDLE_GOOD_MS,
+    goodMs: IDLE_VALIDITY_MS,
     isCalm: false,
     deniedUnits: 0,
     denyMs: 0,
@@ -485,5 +511,5 @@ function toNoShare(
 
 /** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
 function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceAnswer {
-  return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
+  return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_VALIDITY_MS, isCalm: false, silentMs: 0 };
 }

@@ -1,27 +1,25 @@
-// The leased slots of one concurrency limit and key, at its owner. See test/models/slots.pml. Invariants:
-// - A slot is charged to the bucket from before it is leased until its sidecar has returned it or is dead.
-// - A sidecar is leased at most what is saved for it, so the next owner knows what to set aside.
-// - New leases keep the total within half of `max`, and none are made while calls lack slots.
+// The leased slots of one concurrency limit and key, at its owner. See test/models/slots.pml.
+//
+//   free + granted + leased = max
+//   leased = the sum of (leasedTotal - returned) over all accounts + the slots set aside for missing sidecars
+//
+// A slot is charged from before it is leased until its sidecar has returned it or is dead. A sidecar is leased at most
+// what is saved for it, so the next owner knows what to set aside. New leases keep `leased` within half of `max`, and
+// none are made while calls lack slots.
+//
+// Example: `max` is 12, and two sidecars use the key.
+//
+//   each is leased 3 slots                      free 6   granted 0   leased 6
+//   A starts 9 calls, 3 of them on its share    free 0   granted 6   leased 6
+//   A starts one more, and B is recalled        free 2   granted 7   leased 3
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-use.ts';
-import {
-  MOST_SLOTS,
-  SLOT_HEARTBEAT_MS,
-  type SlotAnswer,
-  type SlotReport,
-} from '../protocol/share-messages.ts';
+import { MOST_SLOTS, type SlotAnswer, type SlotReport } from '../protocol/share-messages.ts';
 import { hasLeasableSlots } from '../protocol/shared-limit.ts';
-
-/** A share is twice the most calls that its sidecar ran at once, or this. A lost sidecar blocks no more than that. */
-const LEAST_SLOTS = 8;
-/** The longest that a call waits for recalled slots. */
-const RECALL_MS = 1_000;
-/** Nothing is leased for this long after a call lacked a slot. The owner's queue orders the calls meanwhile. */
-const BUSY_MS = 5_000;
-/** A sidecar without a report for this long counts as disconnected. */
-const DISCONNECTED_MS = 3 * SLOT_HEARTBEAT_MS;
+import type { OwnerContext } from './owner-context.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 /** One sidecar's share. */
 export type SlotAccount = {
@@ -49,6 +47,7 @@ export class SlotBucket {
   readonly name: BucketName;
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
+  readonly #tuning: OwnerTuning['slots'];
   /** Accounts whose share was lowered, with the number of the first answer that says so. */
   readonly #unacknowledged = new Map<SlotAccount, number>();
   #leased = 0;
@@ -56,14 +55,15 @@ export class SlotBucket {
   #recalledMs = Number.NEGATIVE_INFINITY;
   #busyUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(tables: DeciderTables, slot: Slot, name: BucketName) {
-    this.#tables = tables;
+  constructor({ decider, tuning }: OwnerContext, slot: Slot, name: BucketName) {
+    this.#tables = decider.ownerBuckets.tables;
+    this.#tuning = tuning.slots;
     this.slot = slot;
     this.name = name;
   }
 
-  get isUnused(): boolean {
-    return this.accounts.size === 0 && this.#leased === 0;
+  get leased(): number {
+    return this.#leased;
   }
 
   /** Takes slots from the bucket, into debt if necessary. A negative number frees them. */
@@ -105,25 +105,27 @@ export class SlotBucket {
   recall(nowMs: number): boolean {
     const isNew = nowMs >= this.#busyUntilMs;
     if (isNew) this.#recalledMs = nowMs;
-    this.#busyUntilMs = nowMs + BUSY_MS;
+    this.#busyUntilMs = nowMs + this.#tuning.busyMs;
     return isNew;
   }
 
   /** Until when recalled slots may come back. */
   get comesByMs(): number {
-    return this.#unacknowledged.size > 0 ? this.#recalledMs + RECALL_MS : Number.NEGATIVE_INFINITY;
+    return this.#unacknowledged.size > 0
+      ? this.#recalledMs + this.#tuning.recallMs
+      : Number.NEGATIVE_INFINITY;
   }
 
   /** The share that the sidecar should have. It is 0 unless `max` is at least twice the number of sidecars. */
   targetOf({ report }: SlotAccount, nowMs: number): number {
     const isBusy = nowMs < this.#busyUntilMs || this.#free < 0 || this.#tables.isAwaited(this.slot);
     const equal = isBusy ? 0 : Math.floor(this.#half / this.accounts.size);
-    return Math.min(equal, Math.max(LEAST_SLOTS, 2 * report.largest), MOST_SLOTS);
+    return Math.min(equal, Math.max(this.#tuning.minShare, 2 * report.largest), MOST_SLOTS);
   }
 
   /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs an answer. */
   adjust(account: SlotAccount, mayLease: boolean, nowMs: number): boolean {
-    const isConnected = nowMs < account.reportedMs + DISCONNECTED_MS;
+    const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const before = account.share;
     account.share = Math.min(this.targetOf(account, nowMs), account.saved);
     if (account.share < before) this.#unacknowledged.set(account, account.answered + 1);
@@ -158,7 +160,7 @@ export class SlotBucket {
 
   /** Slots of a disconnected sidecar cannot be recalled, so they show as used. */
   #countIdle(account: SlotAccount, nowMs: number): void {
-    const isConnected = nowMs < account.reportedMs + DISCONNECTED_MS;
+    const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const idle = isConnected ? Math.max(0, heldOf(account) - runningOf(account)) : 0;
     this.#idle += idle - account.idle;
     account.idle = idle;

@@ -11,12 +11,9 @@ import { REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
 import type { SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import type { HeldShare } from './held-share.ts';
+import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 import { heldOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
-import type { Takeover } from './takeover.ts';
-
-/** How often shares are adjusted, and recalls repeated. */
-const SWEEP_MS = 250;
 
 /** The shares of one sidecar, and the answers that are due to it. */
 type SidecarSlots = {
@@ -34,8 +31,7 @@ export class SlotLeases {
   /** True if a share cannot grow until `beginSave` has been called. */
   isSaveDue = false;
   readonly #ownerBuckets: OwnerBuckets;
-  readonly #takeover: Takeover;
-  readonly #notify: (sidecar: string) => void;
+  readonly #owner: OwnerContext;
   readonly #buckets = new Map<Slot, SlotBucket>();
   readonly #sidecars = new Map<string, SidecarSlots>();
   /** By sidecar. */
@@ -44,15 +40,23 @@ export class SlotLeases {
   #saving = new Map<HeldShare, SlotAccount>();
   #sweptMs = Number.NEGATIVE_INFINITY;
 
-  /** `notify` schedules a reply with the sidecar's shares. */
-  constructor(buckets: OwnerBuckets, takeover: Takeover, notify: (sidecar: string) => void) {
-    this.#ownerBuckets = buckets;
-    this.#takeover = takeover;
-    this.#notify = notify;
+  constructor(owner: OwnerContext) {
+    this.#owner = owner;
+    this.#ownerBuckets = owner.decider.ownerBuckets;
+  }
+
+  /** The buckets that have leased slots, and the slots that are set aside in them. */
+  get accounts(): {
+    readonly buckets: ReadonlyMap<Slot, SlotBucket>;
+    readonly setAside: readonly SetAside[];
+  } {
+    return { buckets: this.#buckets, setAside: [...this.#setAside.values()].flat() };
   }
 
   get nextSweepMs(): number {
-    return this.#buckets.size === 0 ? Number.POSITIVE_INFINITY : this.#sweptMs + SWEEP_MS;
+    return this.#buckets.size === 0
+      ? Number.POSITIVE_INFINITY
+      : this.#sweptMs + this.#owner.tuning.slots.sweepMs;
   }
 
   /** The calls that run on this sidecar's shares, with the id of their rule. */
@@ -72,7 +76,7 @@ export class SlotLeases {
   /** Call this after new rules have become active, before any request is decided. */
   apply(nowMs: number): void {
     const { keys } = this.#ownerBuckets.tables;
-    for (const entry of [...this.#setAside.values()].flat()) {
+    for (const entry of this.accounts.setAside) {
       const { bucket: name, units } = entry.share;
       const rule = entry.bucket === undefined ? this.#gaugeOf(name.ruleId) : undefined;
       const slot = rule && keys.slotOfName(rule, name, nowMs);
@@ -98,7 +102,7 @@ export class SlotLeases {
     own.uncounted = reports.filter(
       ({ bucket, isOver }) => isOver || (knowsRules && !own.accounts.has(bucket)),
     );
-    this.#notify(sidecar);
+    this.#owner.notify(sidecar);
   }
 
   /** Frees what was set aside for a sidecar that has reported all its shares, or is dead. */
@@ -150,7 +154,7 @@ export class SlotLeases {
     this.#sweptMs = nowMs;
     for (const [slot, bucket] of this.#buckets) {
       this.#adjust(bucket.accounts, nowMs);
-      if (!bucket.isUnused) continue;
+      if (bucket.accounts.size > 0 || bucket.leased !== 0) continue;
       this.#buckets.delete(slot);
       this.#ownerBuckets.unpin(slot);
     }
@@ -169,7 +173,7 @@ export class SlotLeases {
       if (units > 0)
         this.#saving.set({ sidecar, bucket: bucket.name, units, periodEndMs: 0, persists: false }, account);
     }
-    return [...[...this.#setAside.values()].flat().map(({ share }) => share), ...this.#saving.keys()];
+    return [...this.accounts.setAside.map(({ share }) => share), ...this.#saving.keys()];
   }
 
   /** The store now has these of the entries of the last `beginSave`. */
@@ -186,15 +190,15 @@ export class SlotLeases {
       this.isSaveDue ||= bucket.targetOf(account, nowMs) > account.saved;
       if (!bucket.adjust(account, this.#mayLease(bucket, nowMs), nowMs)) continue;
       this.#sidecars.get(sidecar)?.due.add(account);
-      this.#notify(sidecar);
+      this.#owner.notify(sidecar);
     }
   }
 
   /** A lease waits as long as a grant does, until a new owner knows the running calls. */
   #mayLease({ name }: SlotBucket, nowMs: number): boolean {
     const rule = this.#gaugeOf(name.ruleId);
-    if (rule === undefined || nowMs < this.#takeover.grantsFromMs) return false;
-    return !(this.#takeover.hasMissing && this.#takeover.isInDoubt(rule, nowMs));
+    if (rule === undefined || nowMs < this.#owner.takeover.grantsFromMs) return false;
+    return !(this.#owner.takeover.hasMissing && this.#owner.takeover.isInDoubt(rule, nowMs));
   }
 
   #open(sidecar: string, own: SidecarSlots, report: SlotReport, nowMs: number): SlotAccount | undefined {
@@ -222,7 +226,7 @@ export class SlotLeases {
   }
 
   #bucketAt(slot: Slot, name: BucketName): SlotBucket {
-    const bucket = this.#buckets.get(slot) ?? new SlotBucket(this.#ownerBuckets.tables, slot, name);
+    const bucket = this.#buckets.get(slot) ?? new SlotBucket(this.#owner, slot, name);
     this.#buckets.set(slot, bucket);
     this.#ownerBuckets.pin(slot);
     return bucket;

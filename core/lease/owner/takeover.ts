@@ -6,9 +6,10 @@ import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
 import type { KeyBounds, Past } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { ChunkRole } from '../protocol/chunk-messages.ts';
-import { atOwnerMs, GRANT_MEMORY_MS } from '../protocol/clocks.ts';
+import { atOwnerMs, GRANT_MEMORY_MS, REPORT_TIMEOUT_MS } from '../protocol/safety.ts';
 import type { HeldShare } from './held-share.ts';
 import type { BudgetShares } from './share-size.ts';
+import type { OwnerTuning } from './tuning.ts';
 
 /** How an ownership begins. */
 export type OwnerStart = {
@@ -35,10 +36,9 @@ export type OwnerStart = {
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
   /** Without a role, budgets over all clusters get no units. */
   readonly chunks?: ChunkRole | undefined;
+  /** Default: OWNER_TUNING. */
+  readonly tuning?: OwnerTuning | undefined;
 };
-
-/** The longest wait for sidecars to report their running calls. */
-const LEARNING_MS = atOwnerMs(10_000);
 
 /** After this time, the reservations of a disconnected sidecar have expired at every owner. */
 const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
@@ -78,7 +78,7 @@ export class Takeover {
 
   /** By this time every sidecar that can reach the owner has reported. -Infinity once none is missing. */
   get reportedByMs(): number {
-    return this.hasMissing ? this.startedAtMs + LEARNING_MS : Number.NEGATIVE_INFINITY;
+    return this.hasMissing ? this.startedAtMs + REPORT_TIMEOUT_MS : Number.NEGATIVE_INFINITY;
   }
 
   get hasMissing(): boolean {
@@ -103,17 +103,20 @@ export class Takeover {
 
   /**
    * The fraction of a limit, from 0 to 1, to assume for missing sidecars. At first it is the whole limit. Later it is
-   * their proportion of all sidecars, of which `reported` have reported.
+   * their proportion of all sidecars, of which `reported` have reported. That is a guess, so it applies only while no
+   * sidecar has reported an allowance. docs/kubernetes/guarantees.md lists it: "only new sidecars reach a new owner".
    */
   missingFraction({ failureMode }: Pick<LimitRule, 'failureMode'>, reported: number, nowMs: number): number {
-    const untilMs = this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : LEARNING_MS);
     const { size } = this.#missing;
-    return nowMs < untilMs && size > 0 ? 1 : size / Math.max(1, size + reported);
+    return nowMs < this.#waitsUntilMs(failureMode) && size > 0 ? 1 : size / Math.max(1, size + reported);
   }
 
   /** Could a missing sidecar still hold concurrency slots of this limit? Call it only while sidecars are missing. */
   isInDoubt({ shape, failureMode }: LimitRule, nowMs: number): boolean {
-    if (shape.windowMs !== 0) return false;
-    return nowMs < this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : LEARNING_MS);
+    return shape.windowMs === 0 && nowMs < this.#waitsUntilMs(failureMode);
+  }
+
+  #waitsUntilMs(failureMode: LimitRule['failureMode']): number {
+    return this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS);
   }
 }

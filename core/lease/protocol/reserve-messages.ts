@@ -8,7 +8,7 @@ import type { Sums } from '../../chain/decide-request.ts';
 import type { DenyClass, Reason, WaitCauses } from '../../denial/denial.ts';
 import type { Priorities } from '../../policy/priority.ts';
 import type { LeaseReport } from './old-lease-messages.ts';
-import type { ShareAnswers, ShareReports } from './share-messages.ts';
+import type { BucketOfCall, ShareAnswers, ShareReports } from './share-messages.ts';
 import type { SharedCall } from './shared-call.ts';
 
 /** A request to reserve the cost of one call under some limits of one shard. */
@@ -81,6 +81,11 @@ export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'ca
     (sum, text) => sum + text.length,
     0,
   );
+}
+
+/** The number of characters in the name of a share's bucket; 0 for a report without it. */
+export function nameLengthOf(name: BucketOfCall | undefined): number {
+  return name === undefined ? 0 : textLengthOf({ rules: [name.rule], call: name.call });
 }
 
 /** The message from a sidecar to the owner of a shard. */

@@ -5,21 +5,6 @@
 
 import type { HeldLease } from './old-lease-messages.ts';
 
-/**
- * A sidecar spends at most this fraction of its share of a budget, or one call, before the owner knows of it. If the
- * sidecar dies, that much counts as spent, and the rest returns to the budget.
- */
-export const UNREPORTED_FRACTION = 1 / 64;
-
-/** A sidecar may hold this multiple of its share. That is still within its fraction of the burst. */
-export const SLACK = 1.1;
-
-/** A disconnected sidecar is forgotten after this time. Until its first answer, a sidecar reports it as `silentMs`. */
-export const LONGEST_OUTAGE_MS = 86_400_000;
-
-/** A share of a concurrency limit is reported at least this often. */
-export const SLOT_HEARTBEAT_MS = 10_000;
-
 /** The largest share of a concurrency limit. */
 export const MOST_SLOTS = 4_096;
 

@@ -4,19 +4,7 @@ import { SLOW_MS } from '../../key/durable-use.ts';
 import { largestOf, variantsOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { FailureMode } from '../../policy/policy.ts';
-
-/** A budget never refills. This is the fill time that calculations assume for it. */
-const BUDGET_FILL_MS = 360_000;
-/** An answer is valid for the time that the bucket takes to fill, within these bounds. */
-const LEAST_GOOD_MS = 1_500;
-export const MOST_GOOD_MS = 10_000;
-
-/** An answer to an idle sidecar is valid this long. */
-export const IDLE_GOOD_MS = 30_000;
-
-/** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
-export const FORGET_MS = 86_400_000;
-export const CROWDED_FORGET_MS = 120_000;
+import { BUDGET_FILL_MS, MAX_VALIDITY_MS, MIN_VALIDITY_MS } from './safety.ts';
 
 /** A rate or a budget. */
 export type SharedLimit = {
@@ -26,7 +14,7 @@ export type SharedLimit = {
   readonly perMs: number;
   readonly fillMs: number;
   /** How long an answer of the owner is valid. */
-  readonly goodMs: number;
+  readonly validityMs: number;
   readonly isBudget: boolean;
   /** Lost units take long to refill, so the owner saves the use. Also true for budgets. */
   readonly isSlow: boolean;
@@ -58,7 +46,7 @@ export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): Sha
     burst: shape.capacity,
     perMs,
     fillMs,
-    goodMs: Math.floor(Math.min(MOST_GOOD_MS, Math.max(LEAST_GOOD_MS, fillMs))),
+    validityMs: Math.floor(Math.min(MAX_VALIDITY_MS, Math.max(MIN_VALIDITY_MS, fillMs))),
     isBudget: shape.calendar !== undefined,
     isSlow: fillMs > SLOW_MS,
     queues: maxWaitMs > 0,

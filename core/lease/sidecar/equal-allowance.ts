@@ -3,17 +3,12 @@
 // owner keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
-import {
-  type EqualAllowanceAnswer,
-  type EqualAllowanceReport,
-  LONGEST_OUTAGE_MS,
-} from '../protocol/share-messages.ts';
+import { LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
+import type { EqualAllowanceAnswer, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import { type SharedLimit, scaleOf, toWidestLimit } from '../protocol/shared-limit.ts';
-import { FallbackAllowance, IDLE_MS, type SavedAllowance } from './fallback-allowance.ts';
+import { type AllowanceContext, FallbackAllowance, type SavedAllowance } from './fallback-allowance.ts';
 import { spentAhead } from './saved-share.ts';
-
-/** A reduction this large is acknowledged at once: others wait for it. One more sidecar among dozens causes one. */
-const SHRUNK = 0.0005;
+import type { SidecarTuning } from './tuning.ts';
 
 /** The state of an equal allowance that persists across restarts. */
 export type SavedEqualAllowance = SavedAllowance & {
@@ -24,13 +19,15 @@ export type SavedEqualAllowance = SavedAllowance & {
 
 /** For a budget the allowance stays 0 and is not reported. */
 export class EqualAllowance {
-  readonly held: FallbackAllowance;
+  readonly fallback: FallbackAllowance;
   rule: LimitRule;
   limit: SharedLimit;
   /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
   /** This process has had an answer. Before that it may not go into debt: an earlier process may have done so. */
   isAnswered = false;
+  readonly #tuning: SidecarTuning;
+  /** The sidecar has reconnected, and the owner does not know yet what it refilled. */
   #isSettling = false;
   #outageSinceMs: number;
   /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
@@ -38,8 +35,9 @@ export class EqualAllowance {
   #spent = 0;
   #saved: SavedEqualAllowance | undefined;
 
-  constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
-    this.held = new FallbackAllowance(nextSession);
+  constructor(rule: LimitRule, context: AllowanceContext, nowMs: number) {
+    this.#tuning = context.tuning;
+    this.fallback = new FallbackAllowance(context);
     this.rule = rule;
     this.limit = toWidestLimit(rule);
     this.#outageSinceMs = nowMs - LONGEST_OUTAGE_MS;
@@ -56,9 +54,9 @@ export class EqualAllowance {
 
   /** Records a call. Returns whether the owner must be notified: answers to an idle sidecar are valid for longer. */
   called(nowMs: number): boolean {
-    const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
+    const wasIdle = nowMs - this.calledAtMs >= this.#tuning.idleMs;
     this.calledAtMs = nowMs;
-    if (wasIdle) this.held.hurry();
+    if (wasIdle) this.fallback.hurry();
     return wasIdle;
   }
 
@@ -66,18 +64,19 @@ export class EqualAllowance {
   spentAlone(spent: number, limit: SharedLimit): void {
     // The owner scales it back, for each bucket.
     const units = Math.ceil(spent / (scaleOf(limit, this.limit) || 1));
-    if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
+    if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units, this.#tuning);
   }
 
   report(nowMs: number): EqualAllowanceReport {
-    const { session, acked, allowance: part } = this.held;
-    this.held.reported(nowMs);
+    const { session, acked, allowance: part } = this.fallback;
+    this.fallback.reported(nowMs);
     return {
       rule: this.rule.id,
       session,
+      // An acknowledgement would release what the owner has set aside.
       acked: this.#isSettling ? 0 : acked,
       part,
-      isIdle: nowMs - this.calledAtMs >= IDLE_MS,
+      isIdle: nowMs - this.calledAtMs >= this.#tuning.idleMs,
       silentMs: nowMs - this.#outageSinceMs,
       spentBefore: this.#spentBefore,
     };
@@ -85,10 +84,10 @@ export class EqualAllowance {
 
   /** Applies an answer. Returns false if it is stale. */
   take(answer: EqualAllowanceAnswer, nowMs: number): boolean {
-    this.held.expire(nowMs);
-    const { allowance: part, acked } = this.held;
-    if (!this.held.take(answer, nowMs)) return false;
-    if (answer.part < part - SHRUNK) this.held.hurry();
+    this.fallback.expire(nowMs);
+    const { allowance: part, acked } = this.fallback;
+    if (!this.fallback.take(answer, nowMs)) return false;
+    if (answer.part < part - this.#tuning.urgentReduction) this.fallback.hurry();
     this.#isSettling ||= acked === 0 && part > 0;
     this.#outageSinceMs = nowMs - answer.silentMs;
     this.#spentBefore = 0;
@@ -100,12 +99,12 @@ export class EqualAllowance {
   settled(): void {
     this.#isSettling = false;
     this.#spent = 0;
-    this.held.hurry();
+    this.fallback.hurry();
   }
 
   /** Restores the state that an earlier process saved. */
   resume(saved: SavedEqualAllowance, nowMs: number): void {
-    this.held.resume(saved, nowMs);
+    this.fallback.resume(saved, nowMs);
     this.#spentBefore = saved.spent;
     this.#saved = saved;
   }
@@ -113,7 +112,7 @@ export class EqualAllowance {
   /** Would a restart from the saved state take more than this sidecar has? */
   get mustSave(): boolean {
     const saved = this.#saved;
-    const { allowance: part, goodMs } = this.held;
+    const { allowance: part, goodMs } = this.fallback;
     return (
       saved !== undefined &&
       (part < saved.part || goodMs > saved.goodMs || this.#spentBefore + this.#spent > saved.spent)
@@ -122,7 +121,7 @@ export class EqualAllowance {
 
   /** Would a restart from the saved state take less? */
   get maySave(): boolean {
-    const { allowance: part, goodMs, isCalm } = this.held;
+    const { allowance: part, goodMs, isCalm } = this.fallback;
     const saved = this.#saved;
     if (saved === undefined) return part > 0;
     return (
@@ -135,7 +134,7 @@ export class EqualAllowance {
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(): SavedEqualAllowance | undefined {
-    const { allowance: part, goodMs, isCalm } = this.held;
+    const { allowance: part, goodMs, isCalm } = this.fallback;
     this.#saved =
       part === 0
         ? undefined

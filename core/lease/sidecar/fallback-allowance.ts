@@ -3,15 +3,7 @@
 // Invariant: only a newer answer of the current session is applied. An answer that expires ends its session.
 
 import type { AllowanceAnswer } from '../protocol/share-messages.ts';
-
-/** An answer is renewed this many times during its validity. */
-const BEATS = 3;
-/** An unanswered report is retried after this time, or after the longer one once the last answer has expired. */
-const REPEAT_MS = 250;
-const EXPIRED_REPEAT_MS = 1_000;
-
-/** A limit is idle after this long without a call. */
-export const IDLE_MS = 60_000;
+import type { SidecarTuning } from './tuning.ts';
 
 /** The state of an allowance that persists across restarts. `part` is the allowance. */
 export type SavedAllowance = {
@@ -19,6 +11,13 @@ export type SavedAllowance = {
   /** For this long after a start, the owner may not have set the allowance aside yet. */
   readonly goodMs: number;
   readonly isCalm: boolean;
+};
+
+/** What the allowances of one shard have in common. */
+export type AllowanceContext = {
+  readonly tuning: SidecarTuning;
+  /** Ascends over all allowances: the owner may remember a session of a limit that was removed and added again. */
+  nextSession(): number;
 };
 
 export class FallbackAllowance {
@@ -29,20 +28,16 @@ export class FallbackAllowance {
   isCalm = false;
   /** The validity of the last answer; 0 once it has expired. */
   goodMs = 0;
-  /** By this time the owner has set the allowance aside. */
-  goodUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the last answer expires. The owner has set the allowance aside by then. */
+  validUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
-  readonly #nextSession: () => number;
+  readonly #context: AllowanceContext;
   #isAnswered = false;
   #isUrgent = true;
 
-  /**
-   * `nextSession` ascends over all allowances: the owner may remember a session of a limit that was removed and added
-   * again.
-   */
-  constructor(nextSession: () => number) {
-    this.#nextSession = nextSession;
-    this.session = nextSession();
+  constructor(context: AllowanceContext) {
+    this.#context = context;
+    this.session = context.nextSession();
   }
 
   /** Restores the state that an earlier process saved. */
@@ -50,19 +45,19 @@ export class FallbackAllowance {
     this.allowance = part;
     this.isCalm = isCalm;
     this.goodMs = goodMs;
-    this.goodUntilMs = nowMs + goodMs;
+    this.validUntilMs = nowMs + goodMs;
   }
 
   /** Begins a new session. Answers to earlier reports are ignored from now on. */
   beginSession(): void {
-    this.session = this.#nextSession();
+    this.session = this.#context.nextSession();
     this.acked = 0;
     this.hurry();
   }
 
   /** Ends the session if the last answer has expired. */
   expire(nowMs: number): void {
-    if (this.goodMs === 0 || nowMs < this.goodUntilMs) return;
+    if (this.goodMs === 0 || nowMs < this.validUntilMs) return;
     this.goodMs = 0;
     this.beginSession();
   }
@@ -73,14 +68,14 @@ export class FallbackAllowance {
     // A late answer of an ended session would add its lease to what the allowance has refilled since.
     if (answer.session !== this.session || answer.number <= this.acked) return false;
     // The owner relies on the previous answer until this one is acknowledged.
-    const wasSetAside = this.acked === 0 && this.goodUntilMs > Number.NEGATIVE_INFINITY;
+    const wasSetAside = this.acked === 0 && this.validUntilMs > Number.NEGATIVE_INFINITY;
     if (wasSetAside || (this.acked > 0 && answer.goodMs > this.goodMs)) this.hurry();
     this.#isAnswered = true;
     this.acked = answer.number;
     this.allowance = answer.part;
     this.isCalm = answer.isCalm;
     this.goodMs = answer.goodMs;
-    this.goodUntilMs = nowMs + answer.goodMs;
+    this.validUntilMs = nowMs + answer.goodMs;
     return true;
   }
 
@@ -95,9 +90,11 @@ export class FallbackAllowance {
     const sinceMs = nowMs - this.reportedMs;
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (isSending && this.acked === 0 && this.allowance > 0) return true;
-    if (!this.#isAnswered)
-      return sinceMs >= (this.goodMs === 0 ? EXPIRED_REPEAT_MS : Math.max(REPEAT_MS, this.goodMs / 10));
-    return sinceMs * (isSending ? 2 * BEATS : BEATS) >= this.goodMs;
+    const { renewals, retryMs, renewalRetries, minRenewalRetryMs } = this.#context.tuning;
+    if (this.#isAnswered) return sinceMs * (isSending ? 2 * renewals : renewals) >= this.goodMs;
+    return (
+      sinceMs >= (this.goodMs === 0 ? retryMs : Math.max(minRenewalRetryMs, this.goodMs / renewalRetries))
+    );
   }
 
   /** Records that a report is being sent. */

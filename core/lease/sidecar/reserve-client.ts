@@ -4,7 +4,6 @@
 
 import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
-import { GRANT_MS, LEASE_MS } from '../protocol/clocks.ts';
 import {
   afterWait,
   type OwnerReply,
@@ -18,29 +17,14 @@ import {
   type SidecarReport,
   textLengthOf,
 } from '../protocol/reserve-messages.ts';
+import { GRANT_MS } from '../protocol/safety.ts';
 import type { BucketOfCall } from '../protocol/share-messages.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
+import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
 /** What a call wants to reserve. */
 export type Wanted = Omit<ReserveRequest, 'id' | 'isRunning'>;
-
-/** The retry interval for requests without a reply and ends without an acknowledgement. */
-const REPEAT_MS = 1_000;
-
-/**
- * The heartbeat interval while a request waits for its reply. A grant is valid only for a short time after the newest
- * report that the owner has received.
- */
-const WAITING_MS = 250;
-
-/** The heartbeat interval while calls are open. */
-const OPEN_MS = 1_000;
-
-/** A grant is acknowledged within this time. Until then it takes room in the owner's bucket. */
-const DECIDED_MS = 100;
-/** The same for a grant that takes little room. */
-const LITTLE_DECIDED_MS = 300;
 
 type SentRequest = {
   /** The id that the caller knows. It stays the same when the request is sent under a new number. */
@@ -78,6 +62,7 @@ const DUE = Number.NEGATIVE_INFINITY;
 export class ReserveClient {
   readonly #shard: number;
   readonly #shares: ShareHolder | undefined;
+  readonly #tuning: SidecarTuning;
   #epoch = 0;
   #session = 0;
   #seq = 0;
@@ -95,7 +80,7 @@ export class ReserveClient {
   /** When each report was sent, for as long as a reply to it could be valid. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
-  readonly #pace = new ReportPace();
+  readonly #pace: ReportPace;
   /** Requests that got a reply since the last report, and when the owner must be notified of them. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
@@ -105,6 +90,8 @@ export class ReserveClient {
   constructor(shard: number, shares?: ShareHolder) {
     this.#shard = shard;
     this.#shares = shares;
+    this.#tuning = shares?.tuning ?? SIDECAR_TUNING;
+    this.#pace = new ReportPace(this.#tuning);
   }
 
   /** The number of requests that wait for a reply or were granted and have not ended. */
@@ -174,7 +161,7 @@ export class ReserveClient {
   takeReport(revision: number, nowMs: number): SidecarReport | undefined {
     if (nowMs < this.nextReportMs) return undefined;
     this.#seq += 1;
-    for (const [seq, sentMs] of this.#sentMs) if (sentMs + LEASE_MS <= nowMs) this.#sentMs.delete(seq);
+    for (const [seq, sentMs] of this.#sentMs) if (sentMs + GRANT_MS <= nowMs) this.#sentMs.delete(seq);
     this.#sentMs.set(this.#seq, nowMs);
     this.#lastReportMs = nowMs;
     const { equalParts = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
@@ -184,8 +171,8 @@ export class ReserveClient {
     // Before the first reply it is unknown whether the owner leases shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
-    const asks = takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ request, sinceMs }) =>
-      afterWait(request, nowMs - sinceMs),
+    const asks = this.#takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.asks, nowMs).map(
+      ({ request, sinceMs }) => afterWait(request, nowMs - sinceMs),
     );
     this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
@@ -197,7 +184,7 @@ export class ReserveClient {
       decided,
       endedBelow: Math.min(firstOf(this.#byNumber)?.request.id ?? this.#nextNumber, ...this.#ends.keys()),
       asks,
-      ends: takeDue(this.#ends.values(), REPORT_BOUNDS.ends, nowMs).map(({ end }) => end),
+      ends: this.#takeDue(this.#ends.values(), REPORT_BOUNDS.ends, nowMs).map(({ end }) => end),
       topUps,
       leases: [],
       equalParts,
@@ -207,6 +194,13 @@ export class ReserveClient {
       toldRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving: this.#isLeaving,
     };
+  }
+
+  /** Returns at most `most` items that are due, and marks them as sent. */
+  #takeDue<Item extends { sentMs: number }>(items: Iterable<Item>, most: number, nowMs: number): Item[] {
+    const due = [...items].filter(({ sentMs }) => sentMs + this.#tuning.retryMs <= nowMs).slice(0, most);
+    for (const item of due) item.sentMs = nowMs;
+    return due;
   }
 
   #takeTopUps(hasSlotShares: boolean): ReserveTopUp[] {
@@ -220,7 +214,7 @@ export class ReserveClient {
   *#dueRequests(nowMs: number): Iterable<SentRequest> {
     let length = 0;
     for (const open of this.#waiting.values()) {
-      if (open.sentMs + REPEAT_MS > nowMs) continue;
+      if (open.sentMs + this.#tuning.retryMs > nowMs) continue;
       length += textLengthOf(open.wanted);
       if (length > REPORT_BOUNDS.text && length > textLengthOf(open.wanted)) return;
       yield open;
@@ -230,15 +224,15 @@ export class ReserveClient {
   /** When the next report is due; Infinity if there is nothing to report. */
   get nextReportMs(): number {
     if (this.#shares?.isReportDue) return this.#pace.quietUntilMs;
-    const isOpen = this.#open.size > 0;
+    const { runningHeartbeatMs, waitingHeartbeatMs, retryMs } = this.#tuning;
     let nextMs = Math.min(
       this.#decidedDueMs,
-      isOpen ? this.#lastReportMs + OPEN_MS : Number.POSITIVE_INFINITY,
-      this.#waiting.size > 0 ? this.#lastReportMs + WAITING_MS : Number.POSITIVE_INFINITY,
+      this.#open.size > 0 ? this.#lastReportMs + runningHeartbeatMs : Number.POSITIVE_INFINITY,
+      this.#waiting.size > 0 ? this.#lastReportMs + waitingHeartbeatMs : Number.POSITIVE_INFINITY,
     );
-    for (const { sentMs } of this.#waiting.values()) nextMs = Math.min(nextMs, sentMs + REPEAT_MS);
+    for (const { sentMs } of this.#waiting.values()) nextMs = Math.min(nextMs, sentMs + retryMs);
     for (const { sentMs, isUrgent } of this.#ends.values())
-      nextMs = Math.min(nextMs, (isUrgent ? sentMs : this.#lastReportMs) + REPEAT_MS);
+      nextMs = Math.min(nextMs, (isUrgent ? sentMs : this.#lastReportMs) + retryMs);
     return Math.max(nextMs, this.#pace.quietUntilMs);
   }
 
@@ -303,7 +297,8 @@ export class ReserveClient {
       this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
       return undefined;
     }
-    const waitMs = this.#shares?.canWait(wanted, undefined) ? LITTLE_DECIDED_MS : DECIDED_MS;
+    const { acknowledgeMs, acknowledgeSmallMs } = this.#tuning;
+    const waitMs = this.#shares?.canWait(wanted, undefined) ? acknowledgeSmallMs : acknowledgeMs;
     this.#decidedDueMs = Math.min(this.#decidedDueMs, nowMs + waitMs);
     this.#decided.push(request.id);
     this.#waiting.delete(request.id);
@@ -378,15 +373,4 @@ function beyond(used: CostVector | undefined, charged: CostVector | undefined): 
 function firstOf<Item>(items: ReadonlyMap<number, Item>): Item | undefined {
   const [first] = items.values();
   return first;
-}
-
-/** Returns at most `most` items that are due, and marks them as sent. */
-function takeDue<Item extends { sentMs: number }>(
-  items: Iterable<Item>,
-  most: number,
-  nowMs: number,
-): Item[] {
-  const due = [...items].filter(({ sentMs }) => sentMs + REPEAT_MS <= nowMs).slice(0, most);
-  for (const item of due) item.sentMs = nowMs;
-  return due;
 }

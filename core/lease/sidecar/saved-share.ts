@@ -8,13 +8,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { SavedAllowance } from './fallback-allowance.ts';
-
-/** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
-const SAVED_FRACTION = 0.8;
-const SAVED_SLOW = 15 / 16;
-const SAVED_FAST = 0.5;
-/** No units are saved for a limit that fills faster than this. */
-const LEAST_FILL_MS = 10_000;
+import type { SidecarTuning } from './tuning.ts';
 
 /** What a sidecar has of one bucket. */
 export type ShareState = SavedAllowance & {
@@ -36,15 +30,24 @@ export type SavedShare = ShareState & {
 export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 
 /** The state to save for a share, with a safety margin. */
-export function aheadOf(state: ShareState, { isSlow, fillMs }: SharedLimit): ShareState {
-  const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? SAVED_FAST : 0;
-  const level = Math.floor(Math.max(0, state.level) * (isSlow ? SAVED_SLOW : ofFast));
-  return { ...state, part: SAVED_FRACTION * state.part, level, spent: spentAhead(state.spent) };
+export function aheadOf(
+  state: ShareState,
+  { isSlow, fillMs }: SharedLimit,
+  tuning: SidecarTuning,
+): ShareState {
+  const ofFast = state.isCalm && fillMs >= tuning.minSavedFillMs ? tuning.savedFast : 0;
+  const level = Math.floor(Math.max(0, state.level) * (isSlow ? tuning.savedSlow : ofFast));
+  return {
+    ...state,
+    part: tuning.savedAllowance * state.part,
+    level,
+    spent: spentAhead(state.spent, tuning),
+  };
 }
 
 /** The amount to save for spent units, with a safety margin. */
-export function spentAhead(units: number): number {
-  return Math.floor(units / SAVED_SLOW);
+export function spentAhead(units: number, tuning: SidecarTuning): number {
+  return Math.floor(units / tuning.savedSlow);
 }
 
 /** Would a restart from `saved` take more than the sidecar has? */
@@ -56,12 +59,16 @@ export function isTooMuch(saved: ShareState | undefined, state: ShareState): boo
 }
 
 /** Would a restart from `saved` take much less than one from `ahead`? */
-export function isTooLittle(saved: ShareState | undefined, ahead: ShareState): boolean {
+export function isTooLittle(
+  saved: ShareState | undefined,
+  ahead: ShareState,
+  tuning: SidecarTuning,
+): boolean {
   if (saved === undefined) return ahead.part + ahead.level > 0;
   const isOther =
     saved.spent > 2 * ahead.spent || saved.goodMs > ahead.goodMs || saved.periodEndMs !== ahead.periodEndMs;
   if (saved.burst !== ahead.burst) return true;
-  return isOther || 2 * saved.part < ahead.part || saved.level < SAVED_FRACTION * ahead.level;
+  return isOther || 2 * saved.part < ahead.part || saved.level < tuning.savedAllowance * ahead.level;
 }
 
 /** The name under which a call's bucket is saved. */

@@ -9,24 +9,16 @@ import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
-import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
+import { nameLengthOf, REPORT_BOUNDS, type ReserveRequest } from '../protocol/reserve-messages.ts';
+import type { ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { CROWDED_FORGET_MS, FORGET_MS, isLeasable } from '../protocol/shared-limit.ts';
+import { isLeasable } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { callFor, type SavedShare, type Self } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
 import { SlotHolder } from './slot-holder.ts';
 import type { SlotShare } from './slot-share.ts';
-
-/** `tick` should be called this often. */
-export const TICK_MS = 50;
-
-/** The retry interval for the last report of a closed share. */
-const REPEAT_MS = 1_000;
-const SWEEP_MS = 10_000;
-/** The shortest interval between writes that a restart does not depend on. */
-const SAVE_MS = 500;
+import type { SidecarTuning } from './tuning.ts';
 
 /** What persists across restarts. */
 export type SavedShares = {
@@ -48,6 +40,7 @@ type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call
 export class ShareHolder {
   /** The shares of concurrency limits. */
   readonly slots: SlotHolder;
+  readonly tuning: SidecarTuning;
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** By rule. */
@@ -74,12 +67,14 @@ export class ShareHolder {
   /** The saved state has something that this sidecar has given up. */
   #isStale = false;
 
-  constructor(tables: HolderTables) {
+  constructor(tables: HolderTables, tuning: SidecarTuning) {
+    this.tuning = tuning;
     this.#tables = tables;
     this.#context = {
       buckets: tables.buckets,
       standings: tables.standings,
       keys: tables.keys,
+      tuning,
       nextSession: () => ++this.#lastSession,
       persists: () => this.#save !== undefined,
       hurry: () => {
@@ -100,15 +95,18 @@ export class ShareHolder {
     return this.#isOn;
   }
 
+  /** The open shares of rates and budgets. */
+  get all(): readonly Share[] {
+    return [...this.#shares.values(), ...this.#extra];
+  }
+
   /** Applies the shard's active rates and budgets. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
     this.#setLimits(
-      rules.map(
-        (rule) => this.#limits.get(rule.id) ?? new EqualAllowance(rule, this.#context.nextSession, nowMs),
-      ),
+      rules.map((rule) => this.#limits.get(rule.id) ?? new EqualAllowance(rule, this.#context, nowMs)),
     );
-    for (const share of this.#all) {
+    for (const share of this.all) {
       if (this.#limits.has(share.equal.rule.id)) share.reshape(nowMs);
       else this.#close(share, nowMs);
     }
@@ -122,8 +120,9 @@ export class ShareHolder {
     if (!isLeasable(this.#tables.keys.ruleAt(equal.rule, slot))) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
     const hasRoom =
-      this.#shares.size < REPORT_BOUNDS.shares && this.#textLength + lengthOf(of) <= REPORT_BOUNDS.shareText;
-    const usesAllowance = equal.held.allowance > 0 && (isAlone || nowMs >= equal.held.goodUntilMs);
+      this.#shares.size < REPORT_BOUNDS.shares &&
+      this.#textLength + nameLengthOf(of) <= REPORT_BOUNDS.shareText;
+    const usesAllowance = equal.fallback.allowance > 0 && (isAlone || nowMs >= equal.fallback.validUntilMs);
     if (!hasRoom && !usesAllowance) {
       equal.called(nowMs);
       return undefined;
@@ -134,7 +133,7 @@ export class ShareHolder {
     this.#tables.shares[name.slot] = share;
     if (hasRoom) {
       this.#shares.set(name.number, share);
-      this.#textLength += lengthOf(of);
+      this.#textLength += nameLengthOf(of);
     } else this.#extra.add(share);
     return share;
   }
@@ -160,18 +159,19 @@ export class ShareHolder {
       const equal = this.#limits.get(id);
       if (equal === undefined || equal.limit.isBudget || equal.rule.unit === 'ComputeSeconds') return false;
       const units = cost[chargeAtOf(equal.rule)] as number;
-      const isLittle = 10 * units <= equal.limit.burst && equal.limit.fillMs >= REPEAT_MS;
+      const isLittle =
+        this.tuning.smallGrants * units <= equal.limit.burst && equal.limit.fillMs >= this.tuning.retryMs;
       return isLittle && (used === undefined || used[equal.rule.unitIndex] === units);
     });
   }
 
-  /** Call this every TICK_MS. */
+  /** Call this every `tickMs`. */
   tick(nowMs: number): void {
     this.slots.tick(nowMs);
     if (!this.#isOn) return;
     this.#checkDue(nowMs);
-    if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
-    if (this.#save === undefined || nowMs < this.#savedMs + SAVE_MS) return;
+    if (nowMs >= this.#sweptMs + this.tuning.sweepMs) this.#sweep(nowMs);
+    if (this.#save === undefined || nowMs < this.#savedMs + this.tuning.saveMs) return;
     this.#savedMs = nowMs;
     const maySave =
       this.#equalAllowances.some((equal) => equal.maySave) ||
@@ -184,7 +184,7 @@ export class ShareHolder {
     const shares: ShareReport[] = [];
     for (const share of this.#shares.values())
       if (share.isDue(true, nowMs)) shares.push(share.report(!this.#isInDoubt, nowMs));
-    const due = this.#isOn ? this.#equalAllowances.filter(({ held }) => held.isDue(true, nowMs)) : [];
+    const due = this.#isOn ? this.#equalAllowances.filter(({ fallback }) => fallback.isDue(true, nowMs)) : [];
     const slotShares = this.slots.takeReports(nowMs);
     const reports = {
       ...(slotShares.length > 0 && { slotShares }),
@@ -218,7 +218,7 @@ export class ShareHolder {
 
   /** Switches to a new owner or session, which knows none of these shares. */
   adopt(): void {
-    for (const { held } of this.#equalAllowances) held.beginSession();
+    for (const { fallback } of this.#equalAllowances) fallback.beginSession();
     for (const share of this.#shares.values()) share.adopt();
   }
 
@@ -234,12 +234,9 @@ export class ShareHolder {
 
   /** Closes all shares. Their units go back with the next report. */
   leave(nowMs: number): void {
-    for (const share of this.#all) this.#close(share, nowMs);
+    for (const share of this.all) this.#close(share, nowMs);
     this.#setLimits(
-      Array.from(
-        this.#limits.values(),
-        ({ rule }) => new EqualAllowance(rule, this.#context.nextSession, nowMs),
-      ),
+      Array.from(this.#limits.values(), ({ rule }) => new EqualAllowance(rule, this.#context, nowMs)),
     );
     this.#isOn = false;
     this.#write(nowMs);
@@ -264,10 +261,6 @@ export class ShareHolder {
     }
   }
 
-  get #all(): readonly Share[] {
-    return [...this.#shares.values(), ...this.#extra];
-  }
-
   #setLimits(limits: readonly EqualAllowance[]): void {
     this.#isStale ||= this.#equalAllowances.some((equal) => !limits.includes(equal));
     this.#limits = new Map(limits.map((equal) => [equal.rule.id, equal]));
@@ -282,25 +275,25 @@ export class ShareHolder {
 
   #checkDue(nowMs: number): void {
     if (!this.#isOn) return;
-    for (const { held } of this.#equalAllowances) {
-      held.expire(nowMs);
-      if (held.isDue(false, nowMs)) this.#isReportDue = true;
+    for (const { fallback } of this.#equalAllowances) {
+      fallback.expire(nowMs);
+      if (fallback.isDue(false, nowMs)) this.#isReportDue = true;
     }
     for (const share of this.#shares.values()) if (share.isDue(false, nowMs)) this.#isReportDue = true;
     const [first] = this.#closing.values();
-    if (first !== undefined && nowMs >= first.sentMs + REPEAT_MS) this.#isReportDue = true;
+    if (first !== undefined && nowMs >= first.sentMs + this.tuning.retryMs) this.#isReportDue = true;
   }
 
   /** The reports of closed shares that are due and fit into one report with `others`. */
   #takeClosing(others: readonly ShareReport[], nowMs: number): readonly ShareReport[] {
     const reports: ShareReport[] = [];
     if (this.#closing.size === 0) return reports;
-    let length = others.reduce((sum, { of }) => sum + lengthOf(of), 0);
+    let length = others.reduce((sum, { of }) => sum + nameLengthOf(of), 0);
     for (const closing of this.#closing.values()) {
-      length += lengthOf(closing.report.of);
+      length += nameLengthOf(closing.report.of);
       const isFull =
         others.length + reports.length >= REPORT_BOUNDS.shares || length > REPORT_BOUNDS.shareText;
-      if (isFull || (this.#isOn && nowMs < closing.sentMs + REPEAT_MS)) break;
+      if (isFull || (this.#isOn && nowMs < closing.sentMs + this.tuning.retryMs)) break;
       closing.sentMs = nowMs;
       reports.push(closing.report);
     }
@@ -308,7 +301,7 @@ export class ShareHolder {
   }
 
   #reconnect(equal: EqualAllowance, nowMs: number): void {
-    for (const share of this.#all) {
+    for (const share of this.all) {
       if (share.equal !== equal) continue;
       share.reconnect(nowMs);
       if (!share.name.isExtra) continue;
@@ -328,8 +321,8 @@ export class ShareHolder {
   }
 
   #isSettled(equal: EqualAllowance): boolean {
-    if (equal.held.acked === 0 || this.#closing.size > 0) return false;
-    return !this.#all.some((share) => share.equal === equal && share.isUnsettled);
+    if (equal.fallback.acked === 0 || this.#closing.size > 0) return false;
+    return !this.all.some((share) => share.equal === equal && share.totals.refilledUnknown > 0);
   }
 
   /** Closes an unused share. Only right after an answer: without an owner, its units could not be returned. */
@@ -339,7 +332,7 @@ export class ShareHolder {
       2 * this.#shares.size > REPORT_BOUNDS.shares || 2 * this.#textLength > REPORT_BOUNDS.shareText;
     // The owner cannot evict an idle key while a sidecar has a share of it.
     const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
-    const isOld = nowMs - share.calledAtMs >= (isBrief ? CROWDED_FORGET_MS : FORGET_MS);
+    const isOld = nowMs - share.calledAtMs >= (isBrief ? this.tuning.crowdedUnusedMs : this.tuning.unusedMs);
     if (isOld && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
   }
 
@@ -354,7 +347,7 @@ export class ShareHolder {
     this.#tables.shares[slot] = undefined;
     if (this.#extra.delete(share)) return;
     this.#shares.delete(number);
-    this.#textLength -= lengthOf(of);
+    this.#textLength -= nameLengthOf(of);
     this.#isStale = true;
   }
 
@@ -379,8 +372,4 @@ export function unitsOf(rule: LimitRule, cost: DecideRequest['cost']): number {
   return charged <= rule.shape.capacity
     ? charged
     : Math.max(rule.shape.capacity, cost[knownAtOf(rule)] as number);
-}
-
-function lengthOf(of: BucketOfCall | undefined): number {
-  return of === undefined ? 0 : textLengthOf({ rules: [of.rule], call: of.call });
 }

@@ -1,10 +1,7 @@
-// The running totals of one share, and how much of them the owner has acknowledged.
+// The running totals of one share, and how much of them the owner has acknowledged. `Share` has their equation.
 // Invariant: a refund is reported as no younger than its call, until the owner has acknowledged it.
 
 import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
-
-/** The most unacknowledged reports that are tracked. */
-const MAX_SENT = 16;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -13,7 +10,7 @@ export class ShareTotals {
   leased = 0;
   returned = 0;
   refilled = 0;
-  #refunded = 0;
+  refunded = 0;
   /** When the oldest call was allowed whose refund has not been reported yet. */
   #refundSinceMs = NEVER;
   /** The last report, the unacknowledged ones, and the last acknowledged one. */
@@ -44,7 +41,7 @@ export class ShareTotals {
   /** Returned and refunded units that the owner's last answer does not include. */
   get backUnknown(): number {
     const { returned = 0, refunded = 0 } = this.#known ?? {};
-    return this.returned - returned + this.#refunded - refunded;
+    return this.returned - returned + this.refunded - refunded;
   }
 
   spentUnknown(level: number): number {
@@ -57,13 +54,13 @@ export class ShareTotals {
     return (
       last === undefined ||
       this.leased - level !== last.leasedTotal - last.level ||
-      this.#refunded !== last.refunded
+      this.refunded !== last.refunded
     );
   }
 
   /** Counts units that a call allowed at `sinceMs` did not use. */
   refund(units: number, sinceMs: number): void {
-    this.#refunded += units;
+    this.refunded += units;
     this.#refundSinceMs = Math.min(this.#refundSinceMs, sinceMs);
   }
 
@@ -81,14 +78,14 @@ export class ShareTotals {
       refilled: this.refilled,
       refilledKnown: this.#known?.refilled ?? 0,
       spentUnknown: this.spentUnknown(level),
-      refunded: this.#refunded,
+      refunded: this.refunded,
       refundAgeMs: Math.max(0, nowMs - sinceMs),
     } satisfies Partial<ShareReport>;
   }
 
-  /** Records that this report is sent. */
-  sent(report: ShareReport): void {
-    const dropped = this.#sent.length < MAX_SENT ? undefined : this.#sent.pop();
+  /** Records that this report is sent. Beyond `maxUnanswered`, it replaces the previous one. */
+  sent(report: ShareReport, maxUnanswered: number): void {
+    const dropped = this.#sent.length < maxUnanswered ? undefined : this.#sent.pop();
     this.#sent.push({
       report,
       refundSinceMs: Math.min(this.#refundSinceMs, dropped?.refundSinceMs ?? NEVER),

@@ -1,7 +1,21 @@
 // A sidecar's share of one bucket. The units are in the sidecar's own bucket, so the engine charges them atomically
-// with the call's other limits. Invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
-// - The bucket refills only at the fallback allowance, and only after the owner's answers have expired.
-// - Until then, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
+// with the call's other limits. While the sidecar is connected:
+//
+//   level = leased + refilled - returned - refunded - what its calls have been charged
+//
+// Once the owner's answers have expired, the bucket refills at the fallback allowance, up to allowance × burst. When the
+// sidecar reconnects it adds that refill to `refilled`, but at most one such bucket. The limit has made up for anything
+// older, since the owner did not refill at that part of the rate.
+//
+// Example: 600 a minute, an allowance of 0.25, and answers that are valid for 10 s.
+//
+//    0 s   the owner leases 100, and calls use 70       level 30   leased 100   refilled  0
+//   10 s   the answer expires                           level 30
+//   30 s   20 s at 2.5 a second, and calls use 60       level 20
+//   30 s   an owner answers                             level 20   leased 100   refilled 50
+//
+// Further invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
+// - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
 // - The saved state is lowered before a call spends units that it shows.
 // - When the bucket's amount falls by d, d units of the share are frozen until the owner has answered a later report.
 //   So all shares together fall by d at least, or to 0, whether or not their sidecars are connected.
@@ -12,17 +26,12 @@ import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Standings } from '../../view/standing.ts';
-import {
-  type BucketOfCall,
-  type ShareAnswer,
-  type ShareReport,
-  SLACK,
-  UNREPORTED_FRACTION,
-} from '../protocol/share-messages.ts';
+import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
+import type { BucketOfCall, ShareAnswer, ShareReport } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
-import { FallbackAllowance, IDLE_MS } from './fallback-allowance.ts';
+import { type AllowanceContext, FallbackAllowance } from './fallback-allowance.ts';
 import {
   aheadOf,
   bucketOf,
@@ -34,21 +43,13 @@ import {
 import { ShareTotals } from './share-totals.ts';
 import { SidecarRound } from './sidecar-round.ts';
 
-/** Spent units are reported after this time at the latest. */
-const REPORT_MS = 1_000;
-/** How often a top-up is requested for a share that is more than half spent. */
-const TOP_UP_MS = 200;
-/** An allowance starts empty. Under a lightly used limit, calls wait this long for it, as they would for the owner. */
-const FILLING_MS = 15_000;
-
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** What all shares of one sidecar in one shard have in common. */
-export type ShareContext = {
+export type ShareContext = AllowanceContext & {
   readonly buckets: BucketTable;
   readonly standings: Standings;
   readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
-  readonly nextSession: () => number;
   /** Is state saved for the next start? */
   persists(): boolean;
   /** Makes a report due at once. */
@@ -80,7 +81,8 @@ export class Share {
   readonly name: ShareName;
   readonly equal: EqualAllowance;
   /** The allowance by use, which adds to the equal allowance. */
-  readonly held: FallbackAllowance;
+  readonly byUse: FallbackAllowance;
+  readonly totals = new ShareTotals();
   calledAtMs: number;
   readonly #context: ShareContext;
   /** The rule and its numbers, with the amount of this bucket. */
@@ -94,7 +96,6 @@ export class Share {
   #answer: ShareAnswer | undefined;
   #answeredMs = Number.NEGATIVE_INFINITY;
   #fallback: Fallback | undefined;
-  readonly #totals = new ShareTotals();
   #periodEndMs = 0;
   #typical = 0;
   #largest = 0;
@@ -110,7 +111,7 @@ export class Share {
 
   constructor(context: ShareContext, equal: EqualAllowance, name: ShareName, nowMs: number) {
     this.#context = context;
-    this.held = new FallbackAllowance(context.nextSession);
+    this.byUse = new FallbackAllowance(context);
     this.equal = equal;
     this.name = name;
     this.#rule = context.keys.ruleAt(equal.rule, name.slot);
@@ -118,14 +119,14 @@ export class Share {
     this.calledAtMs = nowMs;
   }
 
-  /** Has it refilled units that no owner has acknowledged? */
-  get isUnsettled(): boolean {
-    return this.#totals.refilledUnknown > 0;
+  /** True from the start of an outage at this share until an owner answers. */
+  get isAlone(): boolean {
+    return this.#fallback !== undefined;
   }
 
   /** Records a new call and its size. */
   count(units: number, nowMs: number): void {
-    const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
+    const wasIdle = nowMs - this.calledAtMs >= this.#context.tuning.idleMs;
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
     // Larger calls can never fit.
@@ -133,12 +134,12 @@ export class Share {
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
     this.#largest = units;
-    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
+    if (this.#fallback !== undefined) this.#sizeFallback(this.#fallback, nowMs);
   }
 
   /** Is a call of this size decided locally? Otherwise it must be reserved at the owner. */
   isLocal(units: number, nowMs: number): boolean {
-    if (nowMs >= this.held.goodUntilMs) this.#fallBackIfExpired(nowMs);
+    if (nowMs >= this.byUse.validUntilMs) this.#fallBackIfExpired(nowMs);
     if (this.#fallback !== undefined) this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
     if (this.#usableOf(level) < units) return this.#isShortLocally(units, nowMs);
@@ -155,7 +156,7 @@ export class Share {
     this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (this.#usableOf(level) >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
+    if (this.#usableOf(level) >= units) return this.#maySpend(units, level) ? nowMs : this.byUse.validUntilMs;
     const fillsAtMs = this.#fillsAtMs(units, nowMs);
     return fillsAtMs === NEVER && this.#fallback !== undefined && !this.#limit.isBudget ? nowMs : fillsAtMs;
   }
@@ -173,55 +174,56 @@ export class Share {
    * effect is then the same as if it had reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#fallback !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
+    if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#answeredMs)) return;
     this.#add(-units);
-    this.#totals.refund(units, sinceMs);
+    this.totals.refund(units, sinceMs);
     this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
   /** See `FallbackAllowance.isDue`. */
   isDue(isSending: boolean, nowMs: number): boolean {
     this.#fallBackIfExpired(nowMs);
-    if (this.held.isDue(isSending, nowMs)) return true;
-    const sinceMs = nowMs - this.held.reportedMs;
-    if (sinceMs < TOP_UP_MS) return false;
+    if (this.byUse.isDue(isSending, nowMs)) return true;
+    const sinceMs = nowMs - this.byUse.reportedMs;
+    if (sinceMs < this.#context.tuning.topUpMs) return false;
     const level = this.levelAt(nowMs);
     const isLow = 2 * level < (this.#answer?.share ?? 0);
     const mayGet = nowMs >= this.#denied.untilMs && !this.#round.isAhead(nowMs);
-    return this.#totals.hasChanged(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
+    return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
   }
 
   /** Builds the report to send now. `mayReturn`: it goes to the owner that answered last, so units can be returned. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
     // A lease may have arrived since. Returning all of it would leave the next calls short again.
-    if (this.#short > 0 && mayReturn && this.held.acked > 0)
+    if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
-    this.#round.take(nowMs);
+    this.#round.use(this.#context.tuning.roundAnswerMs, nowMs);
     const report = this.#toReport(nowMs);
-    this.held.reported(nowMs);
-    this.#totals.sent(report);
+    this.byUse.reported(nowMs);
+    this.totals.sent(report, this.#context.tuning.maxUnanswered);
     return report;
   }
 
+  /** Applies the owner's answer, unless it is stale. Returns to the owner what exceeds the share that it names. */
   take(answer: ShareAnswer, nowMs: number): void {
     this.#fallBackIfExpired(nowMs);
-    if (!this.held.take(answer, nowMs)) return;
+    if (!this.byUse.take(answer, nowMs)) return;
     this.reconnect(nowMs);
     if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
-    this.#add(answer.leasedTotal - this.#totals.leased);
+    this.#add(answer.leasedTotal - this.totals.leased);
     this.#answer = answer;
-    this.#totals.leased = answer.leasedTotal;
+    this.totals.leased = answer.leasedTotal;
     this.#periodEndMs = answer.periodEndMs;
     this.#hasOwed = false;
     if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
-    this.#totals.acknowledge(answer.asOf);
+    this.totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
     this.#round.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
     if (returned > 0 && (answer.share === 0 || this.#limit.isSlow)) this.#hurry();
-    this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
+    this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.totals.backUnknown);
     this.#expect();
   }
 
@@ -234,7 +236,7 @@ export class Share {
     this.#hurry();
     if (this.#limit.isBudget) return;
     const refilled = Math.floor(Math.min(burst, allowance * this.#limit.perMs * (nowMs - sinceMs)));
-    this.#totals.refilled += refilled;
+    this.totals.refilled += refilled;
     // Under `Open` the bucket held the whole limit. Keeping that would exceed the limit after the outage too.
     if (this.#limit.failureMode === 'Open') this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
     this.#setBucket(0, this.#limit.burst, nowMs);
@@ -248,11 +250,11 @@ export class Share {
     const { burst, perMs, isBudget } = this.#limit;
     if (burst === before.burst && perMs === before.perMs) return;
     this.#frozen = Math.max(0, this.#frozen + before.burst - burst);
-    this.#frozenSeq = this.#totals.seq;
+    this.#frozenSeq = this.totals.seq;
     this.#hurry();
     // A budget returns nothing unasked: if the owner has changed, the units would be lost for the period.
     if (this.#fallback === undefined && !isBudget) this.#giveBack(burst, nowMs);
-    if (this.#fallback !== undefined && !isBudget) this.#shape(this.#fallback, nowMs);
+    if (this.#fallback !== undefined && !isBudget) this.#sizeFallback(this.#fallback, nowMs);
     else if (this.#hasBucket) this.#setBucket(0, burst + this.#frozen, nowMs);
     this.#denied.untilMs = 0;
     this.#round.end();
@@ -262,16 +264,16 @@ export class Share {
   adopt(): void {
     this.#denied.untilMs = 0;
     this.#round.end();
-    this.held.beginSession();
+    this.byUse.beginSession();
   }
 
   /** Returns all units. Calls are reserved at the owner from now on. */
   drain(nowMs: number): void {
     this.reconnect(nowMs);
     // An owner that never knew the share takes nothing back, and charges all refilled units. So undo the unused refill.
-    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#totals.refilledUnreported));
+    const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.totals.refilledUnreported));
     this.#add(-unused);
-    this.#totals.refilled -= unused;
+    this.totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
 
@@ -295,11 +297,11 @@ export class Share {
   resume(saved: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.#limit;
     // The owner never takes back a saved share of a budget, so it can be spent at once.
-    this.held.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
+    this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
-    this.#totals.leased = saved.level + (isBudget ? saved.spent : 0);
-    this.#totals.refilled = isBudget ? 0 : saved.spent;
+    this.totals.leased = saved.level + (isBudget ? saved.spent : 0);
+    this.totals.refilled = isBudget ? 0 : saved.spent;
     this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
     this.#setBucket(0, burst + this.#frozen, nowMs);
     this.#add(Math.min(saved.level, burst + this.#frozen));
@@ -312,7 +314,7 @@ export class Share {
     const level = this.levelAt(nowMs);
     this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
     this.#add(this.#answer?.elsewhere ?? this.#limit.burst);
-    this.#shape(this.#fallback, nowMs);
+    this.#sizeFallback(this.#fallback, nowMs);
   }
 
   /** Would a restart from the saved state take more than this sidecar has? */
@@ -322,30 +324,31 @@ export class Share {
 
   /** Would a restart from the saved state take much less? */
   maySave(nowMs: number): boolean {
-    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#limit));
+    const { tuning } = this.#context;
+    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#limit, tuning), tuning);
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(nowMs: number): SavedShare | undefined {
-    const ahead = aheadOf(this.#stateAt(nowMs), this.#limit);
+    const ahead = aheadOf(this.#stateAt(nowMs), this.#limit, this.#context.tuning);
     this.#saved = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
     return this.#saved && { ...ahead, bucket: bucketOf(this.#rule, toWholeCall(this.name.of.call)) };
   }
 
   get #allowance(): number {
-    return this.held.allowance + this.equal.held.allowance;
+    return this.byUse.allowance + this.equal.fallback.allowance;
   }
 
   get #fallbackAtMs(): number {
-    return Math.max(this.held.goodUntilMs, this.equal.held.goodUntilMs);
+    return Math.max(this.byUse.validUntilMs, this.equal.fallback.validUntilMs);
   }
 
   get #isCalm(): boolean {
-    return (this.held.goodUntilMs === Number.NEGATIVE_INFINITY ? this.equal.held : this.held).isCalm;
+    return (this.byUse.validUntilMs === Number.NEGATIVE_INFINITY ? this.equal.fallback : this.byUse).isCalm;
   }
 
   #stateAt(nowMs: number): ShareState {
-    const { allowance: part, goodMs } = this.held;
+    const { allowance: part, goodMs } = this.byUse;
     const level = this.levelAt(nowMs) - this.#charging;
     return {
       part,
@@ -358,15 +361,17 @@ export class Share {
     };
   }
 
+  /** For a slow limit, the units spent or refilled while disconnected that no owner has acknowledged. */
   #spentAlone(level: number): number {
     const { isBudget, isSlow } = this.#limit;
-    if (isBudget) return this.#fallback === undefined ? 0 : this.#totals.spentUnknown(level);
+    if (isBudget) return this.#fallback === undefined ? 0 : this.totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
     // Refilled units that are saved count as spent, because the next process will spend them.
     const savedRefill = this.name.isExtra ? 0 : Math.max(0, level - before);
-    return isSlow ? this.#totals.refilledUnknown + Math.min(spent + savedRefill, burst) : 0;
+    return isSlow ? this.totals.refilledUnknown + Math.min(spent + savedRefill, burst) : 0;
   }
 
+  /** Saves the state first if a restart after this call would otherwise spend its units again. */
   #writeAhead(units: number, level: number, nowMs: number): void {
     if (this.#fallback !== undefined) this.#fallback.spent += units;
     else if (level - units >= (this.#saved?.level ?? 0)) return;
@@ -382,12 +387,13 @@ export class Share {
     return this.#frozen === 0 || level <= 0 ? level : Math.max(0, level - this.#frozen);
   }
 
+  /** For a call that does not fit the share: true to hold or deny it here, false to send a reserve request. */
   #isShortLocally(units: number, nowMs: number): boolean {
     // More of a budget may be left elsewhere, so never report it as used up.
     if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
-    this.#round.take(nowMs);
+    this.#round.use(this.#context.tuning.roundAnswerMs, nowMs);
     this.#short += units;
     this.#hurry();
     return false;
@@ -396,10 +402,10 @@ export class Share {
   /** Bounds the unacknowledged use of a budget. If this sidecar dies, the owner leases the rest to others. */
   #maySpend(units: number, level: number): boolean {
     if (!this.#limit.isBudget || this.#fallback !== undefined || units === 0) return true;
-    const largest = this.#totals.largestKnown;
+    const largest = this.totals.largestKnown;
     return (
       largest !== undefined &&
-      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_FRACTION)
+      this.totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_FRACTION)
     );
   }
 
@@ -408,7 +414,7 @@ export class Share {
     const perMs = this.#allowance * this.#limit.perMs;
     const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.#usableOf(this.levelAt(nowMs))) / perMs;
     const isWorthIt = this.#isCalm && units <= this.#largest && this.#limit.failureMode !== 'Open';
-    return isWorthIt && atMs <= this.#fallbackAtMs + FILLING_MS ? atMs : NEVER;
+    return isWorthIt && atMs <= this.#fallbackAtMs + this.#context.tuning.fillingWaitMs ? atMs : NEVER;
   }
 
   /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
@@ -419,13 +425,13 @@ export class Share {
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
     if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
     this.#hasOwed = true;
-    this.#totals.refilled += units - level;
+    this.totals.refilled += units - level;
     this.#add(units - level);
   }
 
   /** Starts using the fallback allowance once both answers have expired. By then the owner has set it aside. */
   #fallBackIfExpired(nowMs: number): void {
-    this.held.expire(nowMs);
+    this.byUse.expire(nowMs);
     const sinceMs = this.#fallbackAtMs;
     if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
     const { isBudget, failureMode } = this.#limit;
@@ -433,11 +439,14 @@ export class Share {
     if (failureMode === 'Open') this.takeOver(nowMs);
     if (failureMode === 'Open' || (allowance === 0 && !isBudget)) return;
     this.#fallback = { sinceMs, allowance, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
-    this.#shape(this.#fallback, sinceMs);
+    this.#sizeFallback(this.#fallback, sinceMs);
   }
 
-  /** Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call. */
-  #shape(fallback: Fallback, fromMs: number): void {
+  /**
+   * Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call, which
+   * could otherwise never pass. The owner sets aside only the former, so that one call can exceed the limit.
+   */
+  #sizeFallback(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.#limit;
     if (isBudget) return;
     // No answer will come, and the allowance must be usable.
@@ -450,6 +459,7 @@ export class Share {
     this.#expect();
   }
 
+  /** Makes the local bucket refill at `fraction` of the rate, up to `burst`. */
   #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
@@ -471,18 +481,18 @@ export class Share {
   #giveBack(keeps: number, nowMs: number): number {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);
-    this.#totals.returned += units;
+    this.totals.returned += units;
     this.#context.standings.addElsewhere(this.name.slot, units);
     return units;
   }
 
   #hurry(): void {
-    this.held.hurry();
+    this.byUse.hurry();
     this.#context.hurry();
   }
 
   #toReport(nowMs: number): ShareReport {
-    const { session, acked, allowance: part } = this.held;
+    const { session, acked, allowance: part } = this.byUse;
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
@@ -492,10 +502,10 @@ export class Share {
       typical: this.#typical,
       largest: this.#largest,
       periodEndMs: this.#periodEndMs,
-      isIdle: nowMs - this.calledAtMs >= IDLE_MS,
+      isIdle: nowMs - this.calledAtMs >= this.#context.tuning.idleMs,
       persists: this.#context.persists(),
       isOver: false,
-      ...this.#totals.toReport(this.levelAt(nowMs), nowMs),
+      ...this.totals.toReport(this.levelAt(nowMs), nowMs),
     };
   }
 }

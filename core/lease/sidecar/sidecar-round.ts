@@ -3,9 +3,6 @@
 
 import type { ShareAnswer } from '../protocol/share-messages.ts';
 
-/** After the sidecar takes its round, other calls wait at most this long for the answer. */
-const ANSWER_MS = 2_000;
-
 /** The round of one share. */
 export class SidecarRound {
   /** Undefined while the sidecar may send requests at any time. */
@@ -30,10 +27,10 @@ export class SidecarRound {
     this.#atMs = undefined;
   }
 
-  /** Call this when the share is reported. If the round has come, that report uses it. */
-  take(nowMs: number): void {
+  /** Call this when the share is reported. If the round has come, that report uses it, and has `answerMs` for its answer. */
+  use(answerMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
-    this.#atMs = nowMs + ANSWER_MS;
+    this.#atMs = nowMs + answerMs;
     this.#hasReservedAhead = false;
   }
 

@@ -7,23 +7,26 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
 import { hasLeasableSlots, isLeasable } from '../protocol/shared-limit.ts';
 import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
+import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
 /** The shares of all shards. */
 export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables & LimitTables;
+  readonly #tuning: SidecarTuning;
   readonly #holders = new Map<number, ShareHolder>();
   /** By the id of each active rule that can be leased. */
   readonly #byRule = new Map<string, ShareHolder>();
   /** The levels of a call's buckets before it is settled. */
   readonly #levels: number[] = [];
 
-  constructor(tables: LimitTables) {
+  constructor(tables: LimitTables, tuning: SidecarTuning = SIDECAR_TUNING) {
+    this.#tuning = tuning;
     this.#tables = { ...tables, shares: [], slotShares: new Map() };
   }
 
   /** The holder of the shares in this shard. */
   of(shard: number): ShareHolder {
-    const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables);
+    const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables, this.#tuning);
     this.#holders.set(shard, holder);
     return holder;
   }

@@ -4,10 +4,9 @@
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { REPORT_BOUNDS, textLengthOf } from '../protocol/reserve-messages.ts';
-import type { BucketOfCall, SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
+import { nameLengthOf, REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
+import type { SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { CROWDED_FORGET_MS, FORGET_MS } from '../protocol/shared-limit.ts';
 import { type ReportRunning, type SlotContext, SlotShare } from './slot-share.ts';
 
 export class SlotHolder {
@@ -98,7 +97,7 @@ export class SlotHolder {
   get #forgetMs(): number {
     const isCrowded =
       2 * this.#shares.size > REPORT_BOUNDS.slotShares || 2 * this.#textLength > REPORT_BOUNDS.slotText;
-    return isCrowded ? CROWDED_FORGET_MS : FORGET_MS;
+    return isCrowded ? this.#context.tuning.crowdedUnusedMs : this.#context.tuning.unusedMs;
   }
 
   #add(rule: LimitRule, slot: Slot, call: Call, nowMs: number): SlotShare | undefined {
@@ -106,9 +105,9 @@ export class SlotHolder {
     if (this.#ownerLeases === false || this.#context.buckets.isOpen(slot)) return undefined;
     if (this.#shares.size >= REPORT_BOUNDS.slotShares) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };
-    if (this.#textLength + lengthOf(of) > REPORT_BOUNDS.slotText) return undefined;
+    if (this.#textLength + nameLengthOf(of) > REPORT_BOUNDS.slotText) return undefined;
     this.#lastNumber += 1;
-    this.#textLength += lengthOf(of);
+    this.#textLength += nameLengthOf(of);
     const share = new SlotShare(this.#context, rule, { number: this.#lastNumber, slot, of }, nowMs);
     this.#shares.set(this.#lastNumber, share);
     return share;
@@ -120,10 +119,6 @@ export class SlotHolder {
 
   #delete({ name }: SlotShare): void {
     this.#shares.delete(name.number);
-    this.#textLength -= lengthOf(name.of);
+    this.#textLength -= nameLengthOf(name.of);
   }
-}
-
-function lengthOf({ rule, call }: BucketOfCall): number {
-  return textLengthOf({ rules: [rule], call });
 }

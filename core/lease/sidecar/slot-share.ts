@@ -1,23 +1,23 @@
-// A sidecar's share of one concurrency limit and key. The level of its bucket is the leased slots that are idle. See
-// test/models/slots.pml. Invariants:
-// - A slot is returned only while it is idle, and an idle slot above the owner's `share` is returned at once.
-// - Every call that runs on the share is known to the adopted owner: by the share's reports, or by a reserve request.
+// A sidecar's share of one concurrency limit and key. See test/models/slots.pml.
+//
+//   idle + running = leasedTotal - returned
+//
+// `idle` is the level of its bucket. A slot is returned only while it is idle, and an idle slot above the owner's `share`
+// is returned at once. The adopted owner knows every running call: by the share's reports, or by a reserve request.
+//
+// Example:
+//
+//   the owner leases 3, and 2 calls start     idle 1   running 2   leasedTotal 3   returned 0
+//   the owner lowers the share to 0           idle 0   running 2   leasedTotal 3   returned 1
+//   one call ends                             idle 0   running 1   leasedTotal 3   returned 2
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { endShare, setSlotShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import {
-  type BucketOfCall,
-  SLOT_HEARTBEAT_MS,
-  type SlotAnswer,
-  type SlotReport,
-} from '../protocol/share-messages.ts';
+import { type BucketOfCall, type SlotAnswer, type SlotReport } from '../protocol/share-messages.ts';
 import type { ShareContext } from './share.ts';
 
-/** The shortest time between two reports that only update the owner's view, or repeat an unanswered one. */
-const REPORT_MS = 500;
-
-export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'keys' | 'hurry'> & {
+export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'keys' | 'tuning' | 'hurry'> & {
   /** The open shares of all shards, by bucket. */
   readonly slotShares: Map<Slot, SlotShare>;
 };
@@ -114,7 +114,8 @@ export class SlotShare {
     if (this.#isUrgent || (isSending && this.#acked === 0)) return true;
     const { atMs, running, largest } = this.#reported;
     const isKnown = this.#isAnswered && running === this.running && largest === this.#largest;
-    return nowMs >= atMs + (isKnown ? SLOT_HEARTBEAT_MS : REPORT_MS);
+    const { slotHeartbeatMs, slotReportMs } = this.#context.tuning;
+    return nowMs >= atMs + (isKnown ? slotHeartbeatMs : slotReportMs);
   }
 
   /** Takes the report, which must be sent now. */

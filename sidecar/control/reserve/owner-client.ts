@@ -4,7 +4,8 @@
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS, shardOf } from '../../../core/lease/protocol/shard.ts';
-import { type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
+import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import { type Clock, type ClockReading, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
@@ -48,7 +49,7 @@ export class OwnerClient implements SharedLimits {
   constructor(options: OwnerClientOptions) {
     this.#options = options;
     this.#ticked = readClock(options.clock);
-    this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
+    this.#ticker = setInterval(() => this.#tick(), SIDECAR_TUNING.tickMs).unref();
   }
 
   reserve(

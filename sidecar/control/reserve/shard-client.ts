@@ -135,7 +135,7 @@ export class ShardClient {
     }
   }
 
-  /** Advances the shares. Call it every TICK_MS. */
+  /** Advances the shares. Call it every `tickMs` of the tuning. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
     if (this.isConnected && this.shares?.isReportDue) this.#notify();

@@ -8,7 +8,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
-import { type SavedShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
+import type { SavedShares, ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
@@ -183,7 +183,7 @@ export class SimulatedSidecar {
     this.#shares.tick(nowMs);
     this.#shardClient.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
     const { agenda } = this.#start;
-    const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? TICK_MS : QUIET_TICK_MS;
+    const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? this.#shares.tuning.tickMs : QUIET_TICK_MS;
     this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#shardClient.nextReportMs - nowMs)));
   }
 }

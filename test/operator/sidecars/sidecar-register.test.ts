@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hashString } from '../../../core/common/hash-string.ts';
-import { LEASE_MEMORY_MS } from '../../../core/lease/protocol/clocks.ts';
+import { LEASE_MEMORY_MS } from '../../../core/lease/protocol/safety.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import {
   forgottenKey,

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
+import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/safety.ts';
 import { createRule } from '../../sample-rules.ts';
 import { OneSidecar } from '../one-sidecar.ts';
 

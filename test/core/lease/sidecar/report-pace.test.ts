@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { ReportPace } from '../../../../core/lease/sidecar/report-pace.ts';
+import { SIDECAR_TUNING } from '../../../../core/lease/sidecar/tuning.ts';
 
 /** The first answer of its owner took 300 ms. */
 function createSlowed(): ReportPace {
-  const pace = new ReportPace();
+  const pace = new ReportPace(SIDECAR_TUNING);
   pace.sent(1, true, 0);
   pace.adopted(300);
   return pace;
@@ -18,7 +19,7 @@ it('an owner that answers in time again is left no more time, also where no repo
 });
 
 it('an answer to a call that was held does not make its owner late', () => {
-  const pace = new ReportPace();
+  const pace = new ReportPace(SIDECAR_TUNING);
   pace.sent(1, false, 0);
   pace.answered(1, 240);
   expect(pace.quietUntilMs).toBeLessThan(240);

@@ -1,0 +1,17 @@
+// What all parts of one `ShardOwner` share.
+
+import type { Decider } from '../../decide/decider.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { Takeover } from './takeover.ts';
+import type { OwnerTuning } from './tuning.ts';
+
+export type OwnerContext = {
+  /** Holds the buckets, and decides reserve requests. */
+  readonly decider: Decider;
+  readonly takeover: Takeover;
+  readonly tuning: OwnerTuning;
+  /** Schedules a reply with the sidecar's shares. */
+  notify(sidecar: string): void;
+  /** The weight of the sidecar's priority under this limit. */
+  weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
+};

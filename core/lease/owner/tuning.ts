@@ -1,0 +1,149 @@
+// The owner's tuning: how fast, how fairly and how fully a limit is used, and at what cost in messages and memory.
+// No limit is exceeded under other values, and sidecars need not know them: see test/core/lease/tuning.slow.test.ts.
+// The constants that do keep a limit are in protocol/safety.ts.
+
+/** The defaults. */
+export const OWNER_TUNING = {
+  shard: {
+    /** How often reservations of long calls are renewed, and full buckets are evicted. */
+    sweepMs: 5_000,
+    /** How often running tools are charged for their time. */
+    chargeMs: 1_000,
+    /** How often unused accounts of buckets are closed. */
+    closeMs: 2_000,
+    /** While a write of more records than this is running, the due usage is not recomputed for each report. */
+    manyRecords: 1_024,
+  },
+  requests: {
+    /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
+    applyTimeoutMs: 1_500,
+    /** The longest wait for a new owner to learn what is left. A call waits as long for its allowance to fill. */
+    unknownHoldMs: 15_000,
+    /** How often such a request is checked. There may be thousands of reports a second. */
+    unknownRetryMs: 100,
+    /** Requests wait only this long into an ownership. The kubelet may need 90 s to deliver a new CA to a sidecar. */
+    missingTimeoutMs: 120_000,
+    /** The longest wait for the hub. It is enough to recall the chunks of other clusters. */
+    drawHoldMs: 3_000,
+    /** The most requests that wait for either. */
+    maxWaiting: 1_024,
+  },
+  shares: {
+    /** Work that costs a message or a step for each sidecar is done for at most this many sidecars. */
+    fewSidecars: 32,
+    /** Each sidecar adds this much to the validity of answers, so that renewing them takes 200 reports a second. */
+    validityPerSidecarMs: 15,
+    /** The most unacknowledged answers that are tracked separately. Further ones are merged. */
+    maxUnacknowledged: 32,
+    /** Recent usage is averaged over this many fill times of the bucket. */
+    memoryFills: 4,
+    /** A call can get a refund for at least this long after it was allowed. */
+    refundMs: 60_000,
+    /** The number of intervals in which that time is tracked. */
+    refundIntervals: 64,
+    /** A sidecar denies calls by itself, or waits for its round, for at most this long. */
+    maxDeniedMs: 15_000,
+    /** Its denials also end after this fraction of the fill time. */
+    deniedFillFraction: 0.25,
+  },
+  /** What a busy sidecar leaves in the bucket for others, if calls do not queue. */
+  forOthers: {
+    /** The fraction of the bucket that a sidecar leaves if it used the whole rate. */
+    fraction: 0.4,
+    /** The exponent of its fraction of the rate. It is small, so that a small sidecar leaves much less. */
+    exponent: 0.25,
+    /** What the others hold beyond this fraction of the bucket is deducted. */
+    heldFraction: 0.2,
+    /** It leaves at most what refills in this time, so that any sidecar can have the last units of a slow limit. */
+    refillMs: 60_000,
+  },
+  /** The size of a share or a chunk of a budget, which is lost with its holder. */
+  budgets: {
+    /** A holder that uses little may have this many calls: five, with its slack. */
+    fewCalls: 4.5,
+    /** Usage is recorded in intervals of this fraction of the observed time, within the next two bounds. */
+    intervalFraction: 0.125,
+    minIntervalMs: 1_000,
+    maxIntervalMs: 300_000,
+    /** A pace is measured over at least this time. */
+    minPaceMs: 30_000,
+  },
+  recall: {
+    /** The longest that a call waits for recalled units. */
+    waitMs: 120,
+    /** The same for slow limits, where a denial would last hours. */
+    slowWaitMs: 1_000,
+    /** The shortest time between two recalls. */
+    pauseMs: 250,
+    /** A recall of a fast rate reaches at most this many sidecars. */
+    maxSidecars: 128,
+  },
+  rounds: {
+    /** Rounds begin above this many share reports and reserve requests a second. */
+    crowdedPerS: 600,
+    /** No sidecar waits for a round while the bucket is fuller than this. */
+    nearlyFull: 0.9,
+    /** One round leases to all sidecars together at most what refills in this time. */
+    roundMs: 1_000,
+    /** A report may use its round this early. */
+    earlyMs: 50,
+    /** A sidecar that is this late loses its round. */
+    lateMs: 150,
+    /** Rounds end this long after the last wait. */
+    endMs: 2_000,
+    /** A sidecar that got nothing waits as if it had got this fraction of a round. */
+    minTaken: 0.25,
+    /** Rounds leave this fraction of the bucket, or of one round if that is less: sidecars do not arrive evenly. */
+    cushion: 0.25,
+    /** Waits halve in about this time while the bucket is full. Faster scaling makes sidecars arrive in waves. */
+    scalingMs: 1_100,
+    minScale: 0.01,
+  },
+  parties: {
+    /** The usage of parties is cached this long, plus a little for each sidecar. */
+    cacheMs: 20,
+    /** A sidecar counts as busy unless it used this many standard deviations less than the busy ones of its party. */
+    deviations: 3,
+    /** With this exponent, 5 % less usage than the top party counts as about half. A lower one is too coarse. */
+    steepness: 12,
+    /** A party catches up faster if it waits less than this fraction of the usual time. */
+    frequent: 0.25,
+  },
+  slots: {
+    /** A share is twice the most calls that its sidecar ran at once, or this. A lost sidecar blocks no more. */
+    minShare: 8,
+    /** The longest that a call waits for recalled slots. */
+    recallMs: 1_000,
+    /** Nothing is leased for this long after a call lacked a slot. The owner's queue orders the calls meanwhile. */
+    busyMs: 5_000,
+    /** A sidecar without a report for this long, which is three heartbeats, is leased nothing. */
+    disconnectedMs: 30_000,
+    /** How often shares are adjusted, and recalls repeated. */
+    sweepMs: 250,
+  },
+  /** A cluster's side of budgets over all clusters. */
+  chunks: {
+    /** The shortest time between two draws. */
+    pauseMs: 100,
+    /** How often all chunks are checked and the hub is asked, which can recall a chunk only in a reply. */
+    checkMs: 1_000,
+    /** A shard without such a budget draws this often: a new hub waits for every shard. */
+    quietMs: 30_000,
+    /** An answer shows for this long what the other clusters have left. */
+    freshMs: 2_000,
+    /** A chunk is returned after this long without a call. */
+    unusedMs: 86_400_000,
+  },
+  hub: {
+    /** How long a key stays recalled. It is several `checkMs`, so that every cluster learns of it. */
+    recallMs: 3_000,
+    /** No call waits for the units of a cluster that has been silent for this long. */
+    silentMs: 10_000,
+    /** A cluster lists its chunks again this long after one was rejected. Clocks or policies may agree by then. */
+    relistMs: 10_000,
+  },
+};
+
+export type OwnerTuning = {
+  readonly [Group in keyof typeof OWNER_TUNING]: Readonly<(typeof OWNER_TUNING)[Group]>;
+};

@@ -1,0 +1,72 @@
+// A sidecar's tuning: how often it reports, retries and saves, and how long its calls wait.
+// No limit is exceeded under other values, and owners need not know them: see test/core/lease/tuning.slow.test.ts.
+// The constants that do keep a limit are in protocol/safety.ts.
+
+/** The defaults. */
+export const SIDECAR_TUNING = {
+  /** How often a sidecar checks what is due. */
+  tickMs: 50,
+  /** The retry interval for requests, ends and closed shares, and for allowances whose answer has expired. */
+  retryMs: 1_000,
+  /** The most unanswered reports that are tracked separately. */
+  maxUnanswered: 16,
+
+  // ---- Reserve requests ----
+  /** The heartbeat while a request waits. A grant is valid only briefly after the newest report that the owner has. */
+  waitingHeartbeatMs: 250,
+  /** The heartbeat while granted calls run. */
+  runningHeartbeatMs: 1_000,
+  /** A grant is acknowledged within this time. Until then it takes room in the owner's bucket. */
+  acknowledgeMs: 100,
+  /** The same for a grant so small that `smallGrants` of them fit into the burst. */
+  acknowledgeSmallMs: 300,
+  smallGrants: 10,
+
+  // ---- Pacing ----
+  /** The next report waits this long for the answer to the last one, and batches what comes up. Longer is late. */
+  usualAnswerMs: 100,
+  /** The pause between two reports is this multiple of the lateness, up to a bound that is less than a grant is valid. */
+  pausePerLateness: 4,
+  maxPauseMs: 900,
+  /** After the sidecar uses its round, other calls wait at most this long for the answer. */
+  roundAnswerMs: 2_000,
+
+  // ---- Allowances ----
+  /** An answer is renewed this many times during its validity. */
+  renewals: 3,
+  /** An unanswered renewal is retried this many times during the validity, but no sooner than the second value. */
+  renewalRetries: 10,
+  minRenewalRetryMs: 250,
+  /** A limit is idle after this long without a call. Its answers are then valid for longer. */
+  idleMs: 60_000,
+  /** A reduction this large is acknowledged at once: others wait for it. One more sidecar among dozens causes one. */
+  urgentReduction: 0.0005,
+  /** An allowance starts empty. Under a lightly used limit, calls wait this long for it, as they would for the owner. */
+  fillingWaitMs: 15_000,
+
+  // ---- Shares ----
+  /** Spent units are reported after this time at the latest. */
+  reportMs: 1_000,
+  /** How often a top-up is requested for a share that is more than half spent. */
+  topUpMs: 200,
+  /** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
+  unusedMs: 86_400_000,
+  crowdedUnusedMs: 120_000,
+  /** How often unused extra shares are evicted during an outage. */
+  sweepMs: 10_000,
+  /** A share of slots is reported at least this often, and at most this often unless an owner waits for it. */
+  slotHeartbeatMs: 10_000,
+  slotReportMs: 500,
+
+  // ---- The saved state. It shows less than the sidecar has, so that most calls and answers need no write. ----
+  /** The shortest interval between writes that a restart does not depend on. */
+  saveMs: 500,
+  /** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
+  savedAllowance: 0.8,
+  savedSlow: 15 / 16,
+  savedFast: 0.5,
+  /** No units are saved for a limit that fills faster than this. */
+  minSavedFillMs: 10_000,
+};
+
+export type SidecarTuning = Readonly<typeof SIDECAR_TUNING>;
