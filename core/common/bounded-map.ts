@@ -1,23 +1,61 @@
-// A map of bounded size, for state whose keys come from outside.
+// A map of bounded size, for caches and for state whose keys come from outside.
+// Invariant: `weight` is the sum of the weights of all values, and at most `maxWeight`.
 
-/** A new key beyond `maxSize` evicts the oldest one. Reading a key or setting it again does not change its place. */
-export class BoundedMap<Value> extends Map<string, Value> {
-  readonly #maxSize: number;
+/**
+ * Evicts its oldest keys when it is full. `get` and `set` leave a key in its place, so it is a FIFO; call
+ * {@link setNewest} on each access to make it an LRU.
+ */
+export class BoundedMap<Value extends NonNullable<unknown>, Key = string> extends Map<Key, Value> {
+  readonly #maxWeight: number;
+  readonly #weigh: (value: Value) => number;
+  #weight = 0;
 
-  constructor(maxSize: number) {
+  /** By default each value weighs 1. The weight of a value must not change while it is in the map. */
+  constructor(maxWeight: number, weigh: (value: Value) => number = weighOne) {
     super();
-    this.#maxSize = maxSize;
+    this.#maxWeight = maxWeight;
+    this.#weigh = weigh;
   }
 
-  override set(key: string, value: Value): this {
+  get weight(): number {
+    return this.#weight;
+  }
+
+  /** Evicts other keys, oldest first, until the value fits. A value above `maxWeight` leaves the map empty. */
+  override set(key: Key, value: Value): this {
+    this.#weight += this.#weigh(value) - this.#weightAt(key);
     super.set(key, value);
-    if (this.size > this.#maxSize) this.delete(this.keys().next().value ?? key);
+    if (this.#weight <= this.#maxWeight) return this;
+    for (const oldest of this.keys()) {
+      if (oldest !== key) this.delete(oldest);
+      if (this.#weight <= this.#maxWeight) return this;
+    }
+    this.clear();
     return this;
   }
 
   /** Sets the key and makes it the last to be evicted. */
-  setNewest(key: string, value: Value): void {
+  setNewest(key: Key, value: Value): void {
     this.delete(key);
     this.set(key, value);
   }
+
+  override delete(key: Key): boolean {
+    this.#weight -= this.#weightAt(key);
+    return super.delete(key);
+  }
+
+  override clear(): void {
+    super.clear();
+    this.#weight = 0;
+  }
+
+  #weightAt(key: Key): number {
+    const value = this.get(key);
+    return value === undefined ? 0 : this.#weigh(value);
+  }
+}
+
+function weighOne(): number {
+  return 1;
 }

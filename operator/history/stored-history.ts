@@ -3,6 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { AMOUNTS, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -49,8 +50,11 @@ export class StoredHistory implements HistoryReader {
   #snapshot: Snapshot | undefined;
   /** Unpacked pieces by id. */
   readonly #tables = new Map<string, SumTable>();
-  /** Cached results by query, least recently used first. `top` and the page repeat the same queries. */
-  readonly #results = new Map<string, CachedResult>();
+  /** Cached results by query. `top` and the web UI repeat the same queries. */
+  readonly #results = new BoundedMap<CachedResult>(
+    ANSWER_ROWS,
+    ({ groups }) => ROWS_OF_QUESTION + groups.size,
+  );
   #wasQueried = false;
   /** Queries run one at a time, so ten take the memory of one and unpack nothing twice. */
   #last: Promise<unknown> = Promise.resolve();
@@ -134,21 +138,11 @@ export class StoredHistory implements HistoryReader {
       if (table === undefined) missing.push(piece.id);
       else if (mayMatch(table, query)) addTo(groups, toSums(table), query);
     }
-    if (missing.length === 0) this.#keep(question, { of, groups });
+    if (missing.length === 0) this.#results.setNewest(question, { of, groups });
     const all: Groups = new Map();
     for (const [key, row] of groups) all.set(key, { ...row });
     for (const { sums } of snapshot.entries) addTo(all, sums, query);
     return { rows: [...all.values()], missing };
-  }
-
-  #keep(question: string, answer: CachedResult): void {
-    this.#results.delete(question);
-    this.#results.set(question, answer);
-    let rows = 0;
-    for (const [asked, { groups }] of [...this.#results].reverse()) {
-      rows += ROWS_OF_QUESTION + groups.size;
-      if (rows > ANSWER_ROWS) this.#results.delete(asked);
-    }
   }
 
   async #load(piece: HistoryPiece, { pieces }: Snapshot): Promise<SumTable | undefined> {

@@ -1,6 +1,7 @@
 // Recognizes runs of items that an earlier document had, wherever they now stand. It keeps digests, and no bytes.
 
 import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Item } from './json-scan.ts';
 
@@ -36,16 +37,13 @@ const NONCE_BYTES = 12;
  */
 export class KnownRuns {
   readonly minBytes: number;
-  readonly #maxWeight: number;
   /** Made for the first run, so that a sidecar starts without node:crypto. */
   #key: KeyObject | undefined;
-  /** Least recently used first. */
-  readonly #kept = new Map<number, Kept>();
-  #weight = 0;
+  readonly #kept: BoundedMap<Kept, number>;
 
   constructor(minBytes = MIN_RUN_BYTES, maxWeight = MAX_WEIGHT) {
     this.minBytes = minBytes;
-    this.#maxWeight = maxWeight;
+    this.#kept = new BoundedMap(maxWeight, ({ weight }) => weight);
   }
 
   /** The view for one document. Its searches neither find nor drop what was kept under another scope. */
@@ -60,8 +58,11 @@ export class KnownRuns {
           if (mistakes === MAX_MISTAKES) break;
           const kept = this.#kept.get(key);
           if (kept?.scope !== scope) continue;
-          this.#remove(key);
-          if (timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) return this.#add(key, kept);
+          if (timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) {
+            this.#kept.setNewest(key, kept);
+            return kept.run;
+          }
+          this.#kept.delete(key);
           mistakes += 1;
         }
         return undefined;
@@ -70,8 +71,7 @@ export class KnownRuns {
         const key = this.#keysAt(place, seed, run.bytes).at(-1);
         if (key === undefined || run.bytes > MAX_RUN_BYTES) return;
         const weight = run.items.reduce((sum, { parts }) => sum + 1 + parts.length, runWeight);
-        this.#remove(key);
-        this.#add(key, { run, scope, tag: this.#tagOf(place, run), weight });
+        this.#kept.setNewest(key, { run, scope, tag: this.#tagOf(place, run), weight });
       },
     };
   }
@@ -98,22 +98,6 @@ export class KnownRuns {
     const cipher = createCipheriv('aes-128-gcm', this.#key, Buffer.allocUnsafe(NONCE_BYTES).fill(depth));
     cipher.setAAD(bytes.subarray(start, start + run.bytes)).final();
     return cipher.getAuthTag();
-  }
-
-  #add(key: number, kept: Kept): Run {
-    this.#kept.set(key, kept);
-    this.#weight += kept.weight;
-    if (this.#weight <= this.#maxWeight) return kept.run;
-    for (const oldest of this.#kept.keys()) {
-      this.#remove(oldest);
-      if (this.#weight <= this.#maxWeight) break;
-    }
-    return kept.run;
-  }
-
-  #remove(key: number): void {
-    this.#weight -= this.#kept.get(key)?.weight ?? 0;
-    this.#kept.delete(key);
   }
 }
 

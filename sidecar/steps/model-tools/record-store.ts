@@ -13,6 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
@@ -35,8 +36,7 @@ export class RecordStore {
   readonly #folder: string | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #log: Pick<Log, 'warn'>;
-  readonly #entries = new Map<string, Entry>();
-  #memoryBytes = 0;
+  readonly #entries = new BoundedMap<Entry>(MAX_BYTES, ({ text }) => sizeOf(text));
   #diskBytes = 0;
   #hasWarned = false;
 
@@ -50,14 +50,14 @@ export class RecordStore {
 
   /** True if this process knows of no record. */
   get isEmpty(): boolean {
-    return this.#memoryBytes === 0 && this.#diskBytes === 0;
+    return this.#entries.weight === 0 && this.#diskBytes === 0;
   }
 
   /** Returns the record, or undefined. */
   get(key: string): unknown {
     const entry = this.#entries.get(key) ?? this.#read(key);
     if (entry === undefined) return undefined;
-    this.#keep(key, entry);
+    this.#entries.setNewest(key, entry);
     this.#touch(key, entry);
     const { format, record } = mapOf(parseExactly(entry.text));
     return format === FORMAT ? record : undefined;
@@ -70,7 +70,7 @@ export class RecordStore {
     const whole = JSON.stringify({ format: FORMAT, record });
     const text = JSON.stringify({ format: FORMAT, record: stored });
     if (sizeOf(text) > MAX_RECORD_BYTES) return;
-    this.#keep(key, {
+    this.#entries.setNewest(key, {
       text: sizeOf(whole) > MAX_RECORD_BYTES ? text : whole,
       touchedWallMs: this.#clock.wallMs(),
     });
@@ -82,21 +82,6 @@ export class RecordStore {
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
     });
-  }
-
-  #keep(key: string, entry: Entry): void {
-    this.#forget(key);
-    this.#entries.set(key, entry);
-    this.#memoryBytes += sizeOf(entry.text);
-    for (const oldest of this.#entries.keys()) {
-      if (this.#memoryBytes <= MAX_BYTES) break;
-      this.#forget(oldest);
-    }
-  }
-
-  #forget(key: string): void {
-    this.#memoryBytes -= sizeOf(this.#entries.get(key)?.text ?? '');
-    this.#entries.delete(key);
   }
 
   #read(key: string): Entry | undefined {

@@ -15,3 +15,21 @@ it('a key that is set as the newest evicts no other if it is present, and is evi
   map.setNewest('c', 5);
   expect(Object.fromEntries(map)).toEqual({ a: 4, c: 5 });
 });
+
+const weighted = () => new BoundedMap<number>(10, (value) => value).set('a', 3).set('b', 3).set('c', 3);
+
+it.each([
+  ['a value that fits exactly evicts nothing', 'd', 1, { a: 3, b: 3, c: 3, d: 1 }],
+  ['a heavy value evicts as many of the oldest keys as it needs', 'd', 7, { c: 3, d: 7 }],
+  ['the oldest key evicts others when its value grows', 'a', 5, { a: 5, c: 3 }],
+  ['a value above the bound leaves the map empty', 'd', 11, {}],
+])('%s', (_, key, value, kept) => {
+  const map = weighted().set(key, value);
+  expect(Object.fromEntries(map)).toEqual(kept);
+  expect(map.weight).toBe([...map.values()].reduce((sum, each) => sum + each, 0));
+});
+
+it('deleting a key frees its weight once', () => {
+  const map = weighted();
+  expect([map.delete('a'), map.delete('a'), map.weight]).toEqual([true, false, 6]);
+});
