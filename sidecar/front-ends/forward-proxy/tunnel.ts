@@ -54,8 +54,8 @@ export class Tunnel implements TrackedRequest {
   #sides: { readonly near: Duplex; readonly far: Socket } | undefined;
   /** How many bytes had passed when that number last changed. */
   #activity = { bytes: 0, atMs: 0 };
-  /** Undefined once the tunnel has ended. */
-  #ended: (() => void) | undefined;
+  /** The callback of `start`, until the tunnel ends. */
+  #onEnd: (() => void) | undefined;
 
   constructor(context: ProxyContext, given: TunnelRequest) {
     this.#context = context;
@@ -72,8 +72,8 @@ export class Tunnel implements TrackedRequest {
     return this.#admission.isHeld;
   }
 
-  start(ended: () => void): void {
-    this.#ended = ended;
+  start(onEnd: () => void): void {
+    this.#onEnd = onEnd;
     const { response } = this.#given.messages;
     response.keepsAlive = false;
     response.on('close', () => this.#end(this.#sides ? 'complete' : 'client-abort'));
@@ -81,7 +81,7 @@ export class Tunnel implements TrackedRequest {
   }
 
   #decide(denial: Denial | undefined): void {
-    if (this.#ended === undefined) return;
+    if (this.#onEnd === undefined) return;
     const { host, messages, pathAndQuery } = this.#given;
     const call = this.#identify();
     if (denial !== undefined) {
@@ -192,9 +192,9 @@ export class Tunnel implements TrackedRequest {
   }
 
   #end(outcome: CallOutcome): void {
-    const ended = this.#ended;
-    this.#ended = undefined;
-    if (ended === undefined) return;
+    const onEnd = this.#onEnd;
+    this.#onEnd = undefined;
+    if (onEnd === undefined) return;
     this.#admission.abandon();
     this.#settle(outcome);
     if (this.#sides?.far.writable) {
@@ -208,7 +208,7 @@ export class Tunnel implements TrackedRequest {
       for (let rest = near.read(); rest !== null; rest = near.read()) far.write(rest);
       far.destroySoon();
     }
-    ended();
+    onEnd();
   }
 
   /** Also closes a tunnel that has been idle for too long. */

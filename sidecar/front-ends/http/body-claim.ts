@@ -29,7 +29,7 @@ export type BodyCopies = {
 type ClaimHost = {
   identify(): Call;
   /** How long the request may wait for memory. */
-  patienceMs(): number;
+  maxWaitMs(): number;
   waited?(ms: number): void;
   deny(denial: Denial): void;
 };
@@ -81,7 +81,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     }
     const sinceMs = clock.nowMs();
     this.release();
-    this.#deadline = setTimeout(() => this.evicted(), this.#host.patienceMs());
+    this.#deadline = setTimeout(() => this.evicted(), this.#host.maxWaitMs());
     this.#claim = bodyMemory.wait(this, COPIES * bytes, Math.max(READ_AHEAD_BYTES, body.waitingBytes), () => {
       clearTimeout(this.#deadline);
       this.#host.waited?.(clock.nowMs() - sinceMs);

@@ -54,8 +54,8 @@ export class Exchange implements OpenCall {
   #forwarding: Forwarding | undefined;
   /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
   #earlyCancellations: Cancellation[] | undefined;
-  /** Undefined once the exchange has ended. */
-  #ended: (() => void) | undefined;
+  /** The callback of `start`, until the exchange ends. */
+  #onEnd: (() => void) | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
@@ -66,7 +66,7 @@ export class Exchange implements OpenCall {
     this.#request = new ProxiedRequest(context, { request, body, response, connection }, target, upstream);
     this.#body = BodyClaim.of(context, messages, {
       identify: () => this.#admission.calls[0]?.request.call ?? this.sent[0] ?? this.#request.identify(),
-      patienceMs: () =>
+      maxWaitMs: () =>
         this.#admission.deadline.leftForRule(holdOf(upstream.service, this.#request.headers.single)),
       waited: (ms) => this.#admission.deadline.add('rule', ms),
       deny: (denial) => (this.#admission.isHeld ? this.#admission.deny(() => denial) : this.#deny(denial)),
@@ -87,15 +87,20 @@ export class Exchange implements OpenCall {
     return this.#forwarding?.calls.map(({ allowed }) => allowed.call) ?? [];
   }
 
+  /** The exchange has started and has not ended. */
+  get #isOpen(): boolean {
+    return this.#onEnd !== undefined;
+  }
+
   // 1. Identify and route
 
-  /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
-  start(ended: () => void): void {
-    this.#ended = ended;
+  /** Starts handling the request. Calls `onEnd` once, when all its resources are released. */
+  start(onEnd: () => void): void {
+    this.#onEnd = onEnd;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
     this.#request.caller.verify((denial) => {
       if (denial !== undefined) this.#deny(denial);
-      else if (this.#ended !== undefined) this.#route();
+      else if (this.#isOpen) this.#route();
     });
   }
 
@@ -117,7 +122,7 @@ export class Exchange implements OpenCall {
       case 'late':
         // Without the code that reads the call, its cost is unknown.
         void route.load(this.#request.headers.single).then(
-          (endpoint) => this.#ended && this.#toModelCall(endpoint).read(),
+          (endpoint) => this.#isOpen && this.#toModelCall(endpoint).read(),
           () => this.#decide({ facts: NOT_READ, isUnreadable: true }),
         );
         return;
@@ -144,7 +149,7 @@ export class Exchange implements OpenCall {
     this.#earlyCancellations = early;
     this.#request.readTool(pathNames, earlier, this.#body, ({ calls, message, denial, answer }, body) => {
       this.#earlyCancellations = undefined;
-      if (this.#ended === undefined) return;
+      if (!this.#isOpen) return;
       if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
         sendResponse(this.#request.messages.response, NO_EVENTS);
         return;
@@ -169,7 +174,7 @@ export class Exchange implements OpenCall {
       decide: (read, extras) => this.#decide(read, extras),
       deny: (denial) => this.#deny(denial),
       room: this.#body,
-      mayCopy: (bytes) => this.#ended !== undefined && this.#body.mayCopy(bytes),
+      mayCopy: (bytes) => this.#isOpen && this.#body.mayCopy(bytes),
       fail: (denial) => {
         const answer = this.#forwarding?.reject(denial, this.#response.hasBegun);
         if (answer === undefined || this.#response.hasBegun) this.#response.destroy();
@@ -183,16 +188,16 @@ export class Exchange implements OpenCall {
 
   /** Estimates the cost of the calls and submits them. They are allowed or denied at once, or after a hold. */
   #decide(read: ReadRequest, extras: ReadExtras = {}): void {
-    if (this.#ended === undefined) return;
+    if (!this.#isOpen) return;
     const { model, asking, readAgain } = extras;
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     const { messages, toolMessage } = this.#request;
     const { body } = read.facts;
-    const isKnown = calls.length === 1 && (body !== undefined || messages.request.framing === 0);
+    const canDetectRetry = calls.length === 1 && (body !== undefined || messages.request.framing === 0);
     this.#body.keep(body?.length ?? messages.body.waitingBytes, extras);
     this.#admission.submit({
       requests: calls.map(({ request }) => request),
-      sent: isKnown
+      sent: canDetectRetry
         ? { target: messages.request.target, body: toolMessage?.hasOwnId ? undefined : body }
         : undefined,
       model,
@@ -233,7 +238,7 @@ export class Exchange implements OpenCall {
 
   /** Records and sends a denial that does not come from an admission step. */
   #deny(denial: Denial): void {
-    if (this.#ended === undefined) return;
+    if (!this.#isOpen) return;
     this.#sendDenial(deny(this.#context, { call: this.#request.identify(), denial }));
   }
 
@@ -252,15 +257,15 @@ export class Exchange implements OpenCall {
 
   /** Abandons whatever is still held, and settles what was sent. Only the first call has an effect. */
   #end(outcome: 'client-abort' | 'shutdown'): void {
-    const ended = this.#ended;
-    this.#ended = undefined;
-    if (ended === undefined) return;
+    const onEnd = this.#onEnd;
+    this.#onEnd = undefined;
+    if (onEnd === undefined) return;
     this.#body.release();
     this.#admission.abandon();
     this.#model?.close();
     const done = (): void => {
       this.#body.endAnswer();
-      ended();
+      onEnd();
     };
     if (this.#forwarding === undefined) done();
     else this.#forwarding.end(outcome, done);

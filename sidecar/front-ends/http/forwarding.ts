@@ -90,7 +90,7 @@ export class Forwarding implements ResponseHandler {
   #rejection: UpstreamFailure | undefined;
   #isOpenStream = false;
   /** Called when the calls are settled. */
-  #ended: (() => void) | undefined;
+  #onSettled: (() => void) | undefined;
   /** The sidecar asked for usage. It removes that event from the answer, so the upstream's content-length is wrong. */
   #asksForUsage: boolean;
   readonly #watched: WatchedAnswer | undefined;
@@ -163,15 +163,15 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Ends the forwarding because the client disconnected or the sidecar ends the call. Calls `ended` when the calls are
-   * settled, which is after all received bytes are read.
+   * Ends the forwarding because the client disconnected or the sidecar ends the call. Calls `onSettled` when the calls
+   * are settled, which is after all received bytes are read.
    */
-  end(outcome: 'client-abort' | 'shutdown', ended: () => void): void {
+  end(outcome: 'client-abort' | 'shutdown', onSettled: () => void): void {
     if (this.#isSettled) {
-      ended();
+      onSettled();
       return;
     }
-    this.#ended = ended;
+    this.#onSettled = onSettled;
     if (this.#state === 'done') return;
     // Abort first: settling gives the slot to a held call, which is sent at once.
     this.#transfer?.abort();
@@ -331,7 +331,7 @@ export class Forwarding implements ResponseHandler {
       if (outcome === 'complete') this.#watched?.end(this.#reader);
       this.#settleCalls(isWhole ? 'complete' : outcome, failure ?? this.#rejection);
       this.#isSettled = true;
-      this.#ended?.();
+      this.#onSettled?.();
     });
   }
 

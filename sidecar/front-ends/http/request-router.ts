@@ -197,7 +197,7 @@ export class RequestRouter implements RequestHandler {
   #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
     const claim = BodyClaim.of(this.#context, messages, {
       identify: () => this.#identify(agent),
-      patienceMs: () => holdBoundMs(ASSUMED_TIMEOUT_MS),
+      maxWaitMs: () => holdBoundMs(ASSUMED_TIMEOUT_MS),
       deny: (reason) => this.#deny(messages, reason, agent),
     });
     messages.response.on('close', () => claim.release());
