@@ -21,7 +21,7 @@ export type HoldPolicy = {
   readonly maxExtendedHoldMs?: number | undefined;
   /** The longest wait for a person's approval, including any holds. Omitted if the client's timeout is unknown. */
   readonly maxApprovalWaitMs?: number | undefined;
-  /** How long the request has already been held. It counts against the bounds of each limit; those above exclude it. */
+  /** How long the request has been held so far. It is already deducted from the client's bounds, but not a limit's. */
   readonly alreadyHeldMs?: number | undefined;
 };
 

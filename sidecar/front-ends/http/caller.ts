@@ -223,23 +223,13 @@ export function holdOf(
   if (announcedMs < Number.POSITIVE_INFINITY) {
     const isCutShort = announcedMs > FETCH_TIMEOUT_MS && !/python/i.test(userAgent ?? '');
     const maxApprovalWaitMs = approvalWaitBoundMs(isCutShort ? FETCH_TIMEOUT_MS : announcedMs);
-    return {
-      maxHoldMs: holdBoundMs(announcedMs),
-      hasKnownTimeout: true,
-      prefersHold: true,
-      maxApprovalWaitMs,
-    };
+    const maxHoldMs = holdBoundMs(announcedMs);
+    return { maxHoldMs, hasKnownTimeout: true, prefersHold: true, maxApprovalWaitMs };
   }
-  const { holdMs, prefersHold } = clientOfCall(userAgent) ?? {};
-  const hasKnownTimeout = holdMs !== undefined;
+  const { holdMs: maxExtendedHoldMs, prefersHold } = clientOfCall(userAgent) ?? {};
+  const hasKnownTimeout = maxExtendedHoldMs !== undefined;
   const maxApprovalWaitMs = hasKnownTimeout ? approvalWaitBoundMs(FETCH_TIMEOUT_MS) : undefined;
-  return {
-    maxHoldMs: MAX_HOLD_MS,
-    hasKnownTimeout,
-    prefersHold,
-    maxExtendedHoldMs: holdMs,
-    maxApprovalWaitMs,
-  };
+  return { maxHoldMs: MAX_HOLD_MS, hasKnownTimeout, prefersHold, maxExtendedHoldMs, maxApprovalWaitMs };
 }
 
 /** The idle timeout for an upstream if the client announces no timeout. */

@@ -218,12 +218,8 @@ export class ToolDecisions {
   }
 
   #toRequest(names: readonly string[]): UnqueuedRequest {
-    return {
-      call: this.#toCall({ names, args: undefined }),
-      cost: COST,
-      metering: 'complete',
-      hold: NO_HOLD,
-    };
+    const call = this.#toCall({ names, args: undefined });
+    return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
   }
 
   #toCall({ names, args, isWrapper = false }: NamedCall): Call {
