@@ -1,9 +1,10 @@
 // The contract between the driver of an admission (admission.ts) and its steps (../steps/).
 //
-// A step says what it thinks of a request's calls at this moment. It has no timer and never answers a client. It may
-// be asked any number of times, so it must take nothing twice.
+// The driver calls the steps in order, in one or more passes. A step judges the request's calls as they are at that
+// moment. It has no timer, never responds to a client, and must not acquire anything twice.
 
 import type { Call } from '../../core/call/call.ts';
+import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
@@ -13,82 +14,133 @@ import type { Price } from '../../core/prices/price.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 import type { Fields } from '../transport/http1/fields.ts';
-import type { SettledCall } from './call-observer.ts';
 import type { CallRequest, UnqueuedRequest } from './call-request.ts';
 import type { Deadline, WaitKind } from './deadline.ts';
 import type { ReturningCaller } from './denied-callers.ts';
 import type { Waited } from './waited.ts';
 
-/** One row of the list of steps. */
+/**
+ * One check in the list of sidecar/steps/steps.ts. It can deny a request's calls, make them wait, or change them.
+ *
+ * @example Hold calls of the tool `deploy` until `opensMs`, and deny those whose client cannot wait that long.
+ * ```ts
+ * function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
+ *   return {
+ *     judgesTools: true,
+ *     begin: (admission) => ({
+ *       judge: () => {
+ *         const call = admission.calls.find(({ request }) => matchesTool(['deploy'], request.call.toolNames));
+ *         const forMs = opensMs - nowMs();
+ *         if (call === undefined || forMs <= 0) return undefined;
+ *         return forMs > admission.deadline.leftForRule(call.request.hold)
+ *           ? { kind: 'deny', call, denial: CLOSED }
+ *           : { kind: 'wait', call, waitsFor: 'rule', forMs };
+ *       },
+ *     }),
+ *   };
+ * }
+ * ```
+ */
 export interface AdmissionStep {
-  /** The step judges tools even if no policy does. Otherwise tool calls are read only while a rule or a stop needs them. */
+  /** Set this if the step inspects tool calls. Otherwise they are parsed only while a rule or a stop needs them. */
   readonly judgesTools?: boolean;
-  /** Starts the step's work on one request. Undefined while no active rule needs the step: it is asked again. */
+  /** Starts the step for one request, or returns undefined to skip it in this pass. */
   begin(admission: OpenAdmission): StepRun | undefined;
-  /** A dry run, as for gRPC's `Check`: what becomes of `later`, the preview by the steps after this one. */
+  /** A dry run, as for gRPC's `Check`. Returns `later`, the result of the following steps, or a replacement. */
   preview?(request: UnqueuedRequest, later: Preview): Preview;
 }
 
-/** A step's work on one request. Each of the first three methods returns undefined if it has no objection. */
+/**
+ * A step's state for one request. Most steps need only `judge`. The first three methods return undefined if they have
+ * no objection.
+ *
+ * A step undoes its own effects: in `release` until the calls are allowed, and with {@link onCallEnd} afterwards.
+ */
 export interface StepRun {
-  judge?(): Objection | undefined;
-  /** Like `judge`, once no step has judged against the request. Its calls then have their reservations. */
+  /** Called in every pass, unless an earlier step objects. */
+  judge(): Objection | undefined;
+  /** Called once every `judge` of the pass has agreed. The calls then have their reservations. */
   confirm?(): Objection | undefined;
-  /** May replace the denial by a later step, for example with a wait. */
-  review?(call: PendingCall, denial: Denial): Objection | undefined;
-  /** The request no longer waits for this step. */
+  /** Called when a later step denies a call. Can replace that denial, for example with a wait. */
+  review?(denied: DenyObjection): Objection | undefined;
+  /** Called when a wait that this step requested ends, for any reason. */
   cancel?(): void;
-  /** Gives back what the step has taken for the calls, because they do not leave now. */
-  release?(): void;
-  /** The calls are allowed, or get this denial. */
+  /** Returns what the step has acquired for the calls, except `kept`, because they are not sent now. */
+  release?(kept: Kept): void;
+  /** Called when the calls are denied, or with undefined when they are allowed. */
   decided?(denial: Denial | undefined): void;
-  /** Takes the head of the upstream's response. Returns the fields for the client. */
+  /** Receives the status and headers of the upstream's response. Returns the headers for the client. */
   answered?(status: number, fields: Fields): Fields;
 }
 
+/** What the calls keep when the steps release them. */
+export type Kept = 'reservations' | 'nothing';
+
+export type DenyObjection = {
+  readonly kind: 'deny';
+  readonly call: PendingCall;
+  readonly denial: Denial;
+  /** The call as the denying limit saw it, which may have another model or a payer's identity. */
+  readonly deniedAs?: Call;
+};
+
 export type Objection =
-  | { readonly kind: 'deny'; readonly call: PendingCall; readonly denial: Denial }
-  /** Lasts until the step calls `wake`, the rules change, or `forMs` have passed. */
+  | DenyObjection
+  /** The request waits until the step calls `wake`, the rules change, or `forMs` have passed. */
   | {
       readonly kind: 'wait';
       readonly call: PendingCall;
       readonly waitsFor: WaitKind;
       readonly forMs?: number;
     }
-  /** The step has changed a call. All reservations are returned, and the steps start again. */
+  /** The step has changed a call. All steps release it, and a new pass starts. */
   | { readonly kind: 'changed' }
   /** The step has changed the request's content. The front end reads it again. */
   | { readonly kind: 'rewritten' };
 
-/** What a step sees of a request. */
+/** A request as the steps see it. */
 export interface OpenAdmission {
   /** The calls to decide. A front end may replace them, for example after it has read its request again. */
   readonly calls: readonly PendingCall[];
   readonly content: AdmittedContent;
   readonly deadline: Deadline;
-  /** Has all steps judge the request again, now or when the current pass ends. Does nothing once it is decided. */
+  /** Starts a new pass, now or when the current one ends. Does nothing once the request is decided. */
   wake(): void;
 }
 
-/** One call until it is decided. Steps write its mutable fields. */
+/** A call until it is decided. Steps write its mutable fields. */
 export type PendingCall = {
   request: CallRequest;
   readonly caller: ReturningCaller;
-  /** Under the agent's own limits, then under those of each payer. */
+  /** Under the agent's own limits, then under those of each payer. Only the limit steps change it. */
   readonly reservations: CallReservation[];
-  /** The call as the limit that last denied it saw it: with the model to which that limit applies. */
-  deniedAs?: Call;
   waited: Waited;
   /** The denial that a Shadow rule other than a limit would have caused. */
   shadow: Denial | undefined;
   modelChange: ModelChange | undefined;
-  /** Called if the allowed call ends without having run. */
-  undo: (() => void) | undefined;
-  /** Called if the allowed call is never made, and its caller never learned that it was allowed. */
-  giveBack: (() => void) | undefined;
-  /** Must not refer to the request, because a call may be settled long after its request has ended. */
-  onSettled: ((call: SettledCall) => void) | undefined;
+  /** Set with {@link onCallEnd}. */
+  onEnd: ((end: CallEnd) => void) | undefined;
 };
+
+/** What an allowed call used, or 'abandoned' if it was never made and its caller never learned that it was allowed. */
+export type CallEnd =
+  | 'abandoned'
+  | { readonly actual: CostVector | undefined; readonly spendMicros?: number | undefined };
+
+/**
+ * Registers a listener for the end of an allowed call. Call it from `decided`. Listeners run in reverse order. They
+ * must not refer to the request, because a call may be settled long after its request has ended.
+ */
+export function onCallEnd(call: PendingCall, listener: (end: CallEnd) => void): void {
+  const earlier = call.onEnd;
+  call.onEnd =
+    earlier === undefined
+      ? listener
+      : (end) => {
+          listener(end);
+          earlier(end);
+        };
+}
 
 /** What the governor has allowed, and for which request under which generation of the policies. */
 type CallReservation = {
@@ -101,18 +153,18 @@ type CallReservation = {
 
 /** The parts of a request that steps may read or change, as far as its front end has them. */
 export type AdmittedContent = {
-  /** What tells a repeat of the request's one call from another call. */
+  /** Distinguishes a retry of the request's only call from a different call. */
   readonly sent?: { readonly target: string; readonly body: Buffer | undefined } | undefined;
   readonly model?: EditableModelCall | undefined;
 };
 
 /** A model call whose body was parsed. */
 export interface EditableModelCall {
-  /** Undefined unless runaways are detected and the request has a history. */
+  /** The latest turn of the conversation, if runaway detection is on and the request has a history. */
   readonly turn: Omit<ReadTurn, 'withNote'> | undefined;
   /** Adds a note for the model. The step must return `rewritten`. */
   addNote(note: string): void;
-  /** Undefined if the model has no price at this upstream. */
+  /** The model's price at this upstream, if it has one. */
   priceOf(model: string): Price | undefined;
   /** The same call with `model` instead of `from`. Undefined if the model cannot be changed. */
   withModel(from: string, model: string, maxOutputTokens: number | undefined): ModelVariant | undefined;

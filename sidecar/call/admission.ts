@@ -5,13 +5,14 @@
 // leaves, and no step needs to know what another one waits for.
 
 import type { Preview } from '../../core/decide/decision.ts';
-import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Timer } from '../../lib/runtime/timers.ts';
 import type { Fields } from '../transport/http1/fields.ts';
 import type {
   AdmissionStep,
   AdmittedContent,
+  DenyObjection,
+  Kept,
   Objection,
   OpenAdmission,
   PendingCall,
@@ -20,7 +21,7 @@ import type {
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallRequest, UnqueuedRequest } from './call-request.ts';
-import { Deadline } from './deadline.ts';
+import { Deadline, type WaitKind } from './deadline.ts';
 import { stopping } from './denials.ts';
 import { DeniedCallers, toReturningCaller } from './denied-callers.ts';
 import { deny, type RecordedDenial } from './deny.ts';
@@ -47,6 +48,14 @@ type Wait = Extract<Objection, { kind: 'wait' }> & {
   readonly run: StepRun;
   readonly timer: Timer | undefined;
   sinceMs: number;
+};
+
+/** What the calls keep during each kind of wait. */
+const KEPT_DURING: Readonly<Record<WaitKind, Kept | 'everything'>> = {
+  lookup: 'everything',
+  limit: 'reservations',
+  person: 'nothing',
+  rule: 'nothing',
 };
 
 const NO_CALLS: readonly PendingCall[] = [];
@@ -180,7 +189,7 @@ export class Admission implements OpenAdmission {
     if (objection.kind === 'wait') this.#hold(run, objection);
     else {
       this.#endWait();
-      this.#release();
+      this.#release('nothing');
       this.#passState = 'due';
     }
     return undefined;
@@ -192,7 +201,7 @@ export class Admission implements OpenAdmission {
     for (let at = 0; at < steps.length; at++) {
       runs[at] ??= steps[at]?.begin(this);
       const run = runs[at];
-      const objection = run?.judge?.();
+      const objection = run?.judge();
       if (run !== undefined && objection !== undefined)
         return this.#review(at, objection) ?? [run, objection];
     }
@@ -207,14 +216,14 @@ export class Admission implements OpenAdmission {
   #review(at: number, objection: Objection): [StepRun, Objection] | undefined {
     if (objection.kind !== 'deny') return undefined;
     for (const run of this.#runs.slice(0, at)) {
-      const instead = run?.review?.(objection.call, objection.denial);
+      const instead = run?.review?.(objection);
       if (run !== undefined && instead !== undefined) return [run, instead];
     }
     return undefined;
   }
 
   /** While the process drains, a call that might have been held is denied like the held ones: it may be sent again. */
-  #denialOf({ call: { request }, denial }: Extract<Objection, { kind: 'deny' }>): Denial {
+  #denialOf({ call: { request }, denial }: DenyObjection): Denial {
     const mightWait = denial.waitMs > 0 && denial.waitMs <= request.hold.maxHoldMs;
     return mightWait && this.#context.admissions.isDraining ? toShutdownDenial(request) : denial;
   }
@@ -226,7 +235,8 @@ export class Admission implements OpenAdmission {
     const timer = wait.forMs === undefined ? undefined : governor.timers.after(wait.forMs, () => this.wake());
     this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
     admissions.held.add(this);
-    if (wait.waitsFor !== 'lookup') this.#release(wait.waitsFor === 'limit');
+    const kept = KEPT_DURING[wait.waitsFor];
+    if (kept !== 'everything') this.#release(kept);
   }
 
   #countWait(): void {
@@ -250,21 +260,13 @@ export class Admission implements OpenAdmission {
     wait.run.cancel?.();
   }
 
-  /** Gives back what the calls have taken, because they do not leave now. */
-  #release(keepsReservations = false): void {
-    for (const run of this.#runs) run?.release?.();
-    if (keepsReservations) return;
-    for (const call of this.calls) {
-      call.undo?.();
-      call.undo = undefined;
-      for (const { decision } of call.reservations.splice(0))
-        this.#context.governor.settle(decision.reservation, UNSENT);
-    }
+  #release(kept: Kept): void {
+    for (const run of this.#runs) run?.release?.(kept);
   }
 
   #readAgain({ readAgain }: SubmittedCalls): (() => void) | undefined {
     this.#endWait();
-    this.#release();
+    this.#release('nothing');
     this.#carried = this.calls.map(({ waited }) => waited).reduce(addWaits, AT_ONCE);
     this.#readingFingerprint = this.#context.governor.active.readingFingerprint;
     this.#close();
@@ -302,7 +304,7 @@ export class Admission implements OpenAdmission {
   #giveUp(cause: PendingCall): PendingCall[] {
     const others = this.calls.filter((call) => call !== cause && call.reservations.length > 0);
     this.#endWait();
-    this.#release();
+    this.#release('nothing');
     this.#close();
     return others;
   }
@@ -340,8 +342,6 @@ function toPending(
     waited,
     shadow: undefined,
     modelChange: undefined,
-    undo: undefined,
-    giveBack: undefined,
-    onSettled: undefined,
+    onEnd: undefined,
   };
 }

@@ -2,7 +2,7 @@
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
 import type { Call } from '../../core/call/call.ts';
-import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
+import type { CostVector } from '../../core/call/unit.ts';
 import { type Chain, createChain } from '../../core/chain/chain.ts';
 import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import { actualOfGroup, hasRequestedModel, type ModelGroup } from '../../core/decide/model-groups.ts';
@@ -42,13 +42,13 @@ export class AllowedCall {
   readonly decided: DecidedCall;
   readonly #context: CallContext;
   readonly #reservations: { readonly id: ReservationId; readonly group: ModelGroup | undefined }[] = [];
-  readonly #hooks: Pick<PendingCall, 'undo' | 'giveBack' | 'onSettled'>;
+  readonly #onEnd: PendingCall['onEnd'];
   readonly #allowedAtMs: number;
   #isRecorded = false;
 
   /** `pending` must have its reservations. */
   constructor(context: CallContext, pending: PendingCall, decidingMs: number) {
-    const { request, reservations, waited, modelChange, undo, giveBack, onSettled } = pending;
+    const { request, reservations, waited, modelChange, onEnd } = pending;
     const [own] = reservations;
     if (own === undefined) throw new Error('a call was allowed without a reservation');
     const { governor, clock } = context;
@@ -74,7 +74,7 @@ export class AllowedCall {
     this.#context = context;
     for (const { decision, group } of reservations)
       this.#reservations.push({ id: decision.reservation, group });
-    this.#hooks = { undo, giveBack, onSettled };
+    this.#onEnd = onEnd;
     this.#allowedAtMs = clock.nowMs();
     // The response says nothing about the health of a model that did not run.
     const watchedChain =
@@ -127,18 +127,15 @@ export class AllowedCall {
     this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
     for (const { id, group } of this.#reservations)
       this.#context.governor.settle(id, group ? actualOfGroup(group, use.actual, use.byModel) : use.actual);
-    if (use.actual?.[UNIT_INDEX.ToolCalls] === 0) this.#hooks.undo?.();
-    const settled = { ...use, id: this.id, call: this.call, chain: this.chain, durationMs };
-    this.#hooks.onSettled?.(settled);
-    this.#context.observer.settled(settled);
+    this.#onEnd?.(use);
+    this.#context.observer.settled({ ...use, id: this.id, call: this.call, chain: this.chain, durationMs });
   }
 
   /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
   abandon(): void {
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
     for (const { id } of this.#reservations) this.#context.governor.settle(id, UNSENT);
-    this.#hooks.undo?.();
-    this.#hooks.giveBack?.();
+    this.#onEnd?.('abandoned');
     this.#context.observer.abandoned(this.decided);
   }
 }

@@ -33,9 +33,11 @@ export function holdBoundMs(timeoutMs: number): number {
 export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
- * - limit: for room under a limit, or for its owner. The calls keep their reservations.
- * - lookup: for one reply from a store. The calls keep everything.
- * - person, rule: for a person's answer, or for a time to pass. The calls keep nothing.
+ * What a request waits for:
+ * - limit: room under a limit, or the reply of its owner
+ * - lookup: one reply from a store
+ * - person: a person's verdict
+ * - rule: a time to pass
  */
 export type WaitKind = 'limit' | 'lookup' | 'person' | 'rule';
 

@@ -46,7 +46,7 @@ export function cheaperModels(governor: Governor): AdmissionStep {
         judge,
         decided,
         confirm: () => choice?.afterGrant(),
-        review: (_, denial) => choice?.insteadOf(denial),
+        review: ({ denial }) => choice?.insteadOf(denial),
       };
     },
   };

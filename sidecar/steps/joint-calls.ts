@@ -48,7 +48,7 @@ export function callsFitTogether(governor: Governor): AdmissionStep {
         ? undefined
         : {
             judge: () => judge(admission.calls),
-            review: (call, denial) => waitForAll(governor, admission.calls, call, denial),
+            review: ({ call, denial }) => waitForAll(governor, admission.calls, call, denial),
           },
   };
 }

@@ -1,89 +1,63 @@
 // The steps that reserve each call's cost: under the agent's own limits, and then under those of each agent that called
 // it and pays. A call keeps its reservations while the next one waits for a limit.
 
+import { UNIT_INDEX } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import { type ModelGroup, toGroupDenial } from '../../core/decide/model-groups.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { toPayerCall, toPayerDenial } from '../../core/decide/payer-call.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type {
-  AdmissionStep,
-  Objection,
-  OpenAdmission,
-  PendingCall,
-  StepRun,
+import {
+  type AdmissionStep,
+  type CallEnd,
+  type Kept,
+  type Objection,
+  type OpenAdmission,
+  onCallEnd,
+  type PendingCall,
+  type StepRun,
 } from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
+import type { UndoMatch } from '../call/counted-calls.ts';
 import type { Governor } from '../call/governor.ts';
 import { addWaits } from '../call/waited.ts';
 import type { Hold } from '../call/waiting-calls.ts';
 import { nextGroupRequest, reservedBuckets } from './other-models.ts';
 
-/** The request for the next reservation that a call needs; undefined if it has them all. */
-type NextRequest = (call: PendingCall) => CallRequest | undefined;
-
 export function ownLimits(governor: Governor): AdmissionStep {
-  const { countedCalls } = governor;
-  const next: NextRequest = (call) => {
-    const { request } = call;
-    const ofGroup = request.otherModels && nextGroupRequest(governor, call);
-    if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
-    // A call that was denied or held before may still have its match.
-    call.undo?.();
-    const match = countedCalls.take(request.call);
-    call.undo = match?.undo;
-    return match === undefined ? request : { ...request, countedBy: match.rules };
-  };
-  return { begin: (admission) => new Reserving(governor, admission, next) };
+  return { begin: (admission) => new OwnReserving(governor, admission) };
 }
 
 /** No bucket is charged twice for one call. */
 export function payerLimits(governor: Governor): AdmissionStep {
-  const next: NextRequest = (pending) => {
-    const { request, reservations } = pending;
-    if (request.otherModels !== undefined) return nextGroupOfPayers(governor, pending);
-    const payer = request.call.delegation?.payers[reservations.length - 1];
-    const last = reservations.at(-1);
-    if (payer === undefined || last === undefined) return undefined;
-    const call = toPayerCall(request.call, payer, governor.active.policies.rules, reservedBuckets(pending));
-    const { cost, output, countedBy } = lowerOutput(last.request, last.decision.cap?.tokens ?? Infinity);
-    return { ...request, call, cost, output, countedBy };
-  };
   const isDelegated = ({ request }: PendingCall): boolean => request.call.delegation !== undefined;
   return {
     begin: (admission) =>
-      admission.calls.some(isDelegated) ? new Reserving(governor, admission, next) : undefined,
+      admission.calls.some(isDelegated) ? new PayerReserving(governor, admission) : undefined,
   };
 }
 
-function nextGroupOfPayers(governor: Governor, pending: PendingCall): CallRequest | undefined {
-  const { rules } = governor.active.policies;
-  const reserved = reservedBuckets(pending);
-  for (const payer of pending.request.call.delegation?.payers ?? []) {
-    const next = nextGroupRequest(governor, pending, (call) => toPayerCall(call, payer, rules, reserved));
-    if (next !== undefined) return next;
-  }
-  return undefined;
-}
-
-class Reserving implements StepRun {
-  readonly #governor: Governor;
-  readonly #admission: OpenAdmission;
-  readonly #next: NextRequest;
+/** Makes one reservation after the other, until a call is held or denied. */
+abstract class Reserving implements StepRun {
+  protected readonly governor: Governor;
+  protected readonly admission: OpenAdmission;
   #held: { readonly call: PendingCall; readonly hold: Hold; readonly generation: number } | undefined;
   /** The denial that has ended a hold, until the next pass takes it. */
   #denied: Objection | undefined;
 
-  constructor(governor: Governor, admission: OpenAdmission, next: NextRequest) {
-    this.#governor = governor;
-    this.#admission = admission;
-    this.#next = next;
+  constructor(governor: Governor, admission: OpenAdmission) {
+    this.governor = governor;
+    this.admission = admission;
   }
 
+  /** The request for the next reservation that a call needs, or undefined if it has them all. */
+  protected abstract next(call: PendingCall): CallRequest | undefined;
+
   judge(): Objection | undefined {
-    const { generation } = this.#governor.active.policies;
-    const { calls } = this.#admission;
+    const { generation } = this.governor.active.policies;
+    const { calls } = this.admission;
     // The governor judges a held call by new limits, but not one that it has allowed.
     for (const { reservations } of calls)
       if ((reservations[0]?.generation ?? generation) !== generation) return { kind: 'changed' };
@@ -101,40 +75,31 @@ class Reserving implements StepRun {
     if (held !== undefined) held.call.waited = addWaits(held.call.waited, held.hold.giveUp());
   }
 
-  /** A tool call in a model's answer is not counted again when the agent makes it. */
-  decided(denial: Denial | undefined): void {
-    if (denial !== undefined) return;
-    for (const call of this.#admission.calls) {
-      const rules = call.reservations[0]?.decision.chain.rules ?? [];
-      call.undo ??= this.#governor.countedCalls.remember(call.request.call, rules);
-    }
-  }
-
   /** An owner does not know labels. It keeps holding a call under a limit that no longer selects this sidecar. */
   #waitsForRemovedLimit(): boolean {
-    const { generation, rules } = this.#governor.active.policies;
+    const { generation, rules } = this.governor.active.policies;
     if (this.#held === undefined || this.#held.generation === generation) return false;
     return [...this.#held.hold.sharedRules].some((id) => !rules.some((rule) => rule.id === id));
   }
 
   #reserveAll(call: PendingCall): void {
     while (this.#held === undefined && this.#denied === undefined) {
-      const next = this.#next(call);
+      const next = this.next(call);
       if (next === undefined) return;
       const request = this.#toDecideRequest(next, call);
-      const decision = this.#governor.decide(request, (later, waited) => {
+      const decision = this.governor.decide(request, (later, waited) => {
         this.#held = undefined;
         call.waited = addWaits(call.waited, waited);
         this.#take(call, request, next.group, later);
-        this.#admission.wake();
+        this.admission.wake();
       });
       if ('kind' in decision) this.#take(call, request, next.group, decision);
-      else this.#held = { call, hold: decision, generation: this.#governor.active.policies.generation };
+      else this.#held = { call, hold: decision, generation: this.governor.active.policies.generation };
     }
   }
 
   #toDecideRequest(request: CallRequest, { caller }: PendingCall): DecideRequest {
-    const hold = this.#admission.deadline.remaining(request.hold);
+    const hold = this.admission.deadline.remaining(request.hold);
     return { ...request, hold, callerHash: () => caller.number() };
   }
 
@@ -145,13 +110,90 @@ class Reserving implements StepRun {
     decision: FinalDecision,
   ): void {
     if (decision.kind === 'allow') {
-      const { generation } = this.#governor.active.policies;
+      const { generation } = this.governor.active.policies;
       call.reservations.push({ decision, request, generation, group });
       return;
     }
     const own = group === undefined ? decision.denial : toGroupDenial(decision.denial, group);
     const denial = request.call.payerRules === undefined ? own : toPayerDenial(own);
-    call.deniedAs = request.call;
-    this.#denied = { kind: 'deny', call, denial };
+    this.#denied = { kind: 'deny', call, denial, deniedAs: request.call };
   }
+}
+
+/** A tool call that was counted in a model's response is not counted again when the agent makes it. */
+class OwnReserving extends Reserving {
+  /** For each call that matches a counted one, the function that restores the match. Most requests have none. */
+  #matches: Map<PendingCall, UndoMatch> | undefined;
+
+  protected next(call: PendingCall): CallRequest | undefined {
+    const { request } = call;
+    const ofGroup = request.otherModels && nextGroupRequest(this.governor, call);
+    if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
+    // A call that was denied or held before may still have its match.
+    this.#removeMatch(call)?.();
+    const match = this.governor.countedCalls.take(request.call);
+    if (match === undefined) return request;
+    this.#matches ??= new Map();
+    this.#matches.set(call, match.undo);
+    return { ...request, countedBy: match.rules };
+  }
+
+  /** Also returns the payers' reservations. */
+  release(kept: Kept): void {
+    if (kept === 'reservations') return;
+    for (const call of this.admission.calls) {
+      this.#removeMatch(call)?.();
+      for (const { decision } of call.reservations.splice(0))
+        this.governor.settle(decision.reservation, UNSENT);
+    }
+  }
+
+  decided(denial: Denial | undefined): void {
+    if (denial !== undefined) return;
+    for (const call of this.admission.calls) {
+      const rules = call.reservations[0]?.decision.chain.rules ?? [];
+      const undo = this.#removeMatch(call) ?? this.governor.countedCalls.remember(call.request.call, rules);
+      if (undo !== undefined) onCallEnd(call, undoUnlessRun(undo));
+    }
+  }
+
+  #removeMatch(call: PendingCall): UndoMatch | undefined {
+    const undo = this.#matches?.get(call);
+    this.#matches?.delete(call);
+    return undo;
+  }
+}
+
+function undoUnlessRun(undo: UndoMatch): (end: CallEnd) => void {
+  return (end) => {
+    if (end === 'abandoned' || end.actual?.[UNIT_INDEX.ToolCalls] === 0) undo();
+  };
+}
+
+class PayerReserving extends Reserving {
+  protected next(pending: PendingCall): CallRequest | undefined {
+    const { request, reservations } = pending;
+    if (request.otherModels !== undefined) return nextGroupOfPayers(this.governor, pending);
+    const payer = request.call.delegation?.payers[reservations.length - 1];
+    const last = reservations.at(-1);
+    if (payer === undefined || last === undefined) return undefined;
+    const call = toPayerCall(
+      request.call,
+      payer,
+      this.governor.active.policies.rules,
+      reservedBuckets(pending),
+    );
+    const { cost, output, countedBy } = lowerOutput(last.request, last.decision.cap?.tokens ?? Infinity);
+    return { ...request, call, cost, output, countedBy };
+  }
+}
+
+function nextGroupOfPayers(governor: Governor, pending: PendingCall): CallRequest | undefined {
+  const { rules } = governor.active.policies;
+  const reserved = reservedBuckets(pending);
+  for (const payer of pending.request.call.delegation?.payers ?? []) {
+    const next = nextGroupRequest(governor, pending, (call) => toPayerCall(call, payer, rules, reserved));
+    if (next !== undefined) return next;
+  }
+  return undefined;
 }

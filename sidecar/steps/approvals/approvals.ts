@@ -20,12 +20,14 @@ import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts'
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type {
-  AdmissionStep,
-  Objection,
-  OpenAdmission,
-  PendingCall,
-  StepRun,
+import {
+  type AdmissionStep,
+  type DenyObjection,
+  type Objection,
+  type OpenAdmission,
+  onCallEnd,
+  type PendingCall,
+  type StepRun,
 } from '../../call/admission-step.ts';
 import { limitShadowOf } from '../../call/allowed-call.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
@@ -101,10 +103,10 @@ class Asking implements StepRun {
     return this.#askAbout(this.#admission.calls.filter((call) => this.#approved.get(call) === undefined));
   }
 
-  review(call: PendingCall, denial: Denial): Objection | undefined {
+  review({ call, denial, deniedAs = call.request.call }: DenyObjection): Objection | undefined {
     const { governor, clock } = this.#parts;
     const { rules } = governor.active.policies;
-    const question = toBudgetQuestion(rules, call.deniedAs ?? call.request.call, denial, clock.wallMs());
+    const question = toBudgetQuestion(rules, deniedAs, denial, clock.wallMs());
     const [binding] = denial.violations;
     if (question === undefined || binding === undefined) return undefined;
     return this.#waitFor(call, question, { policy: binding.policy, violations: [binding] }, denial);
@@ -142,10 +144,11 @@ class Asking implements StepRun {
     if (giveBack === undefined) return;
     const id = pending.waited.heldFor?.detail ?? '';
     const forget = this.#parts.approvedInAnswers.remember(call, [{ id, per: ['user'] }]);
-    pending.giveBack = () => {
+    onCallEnd(pending, (end) => {
+      if (end !== 'abandoned') return;
       forget?.();
       giveBack();
-    };
+    });
   }
 
   /** Requests approval for the first of these calls that needs it, unless it would be denied even with it. */

@@ -6,15 +6,16 @@ import { hashString, mix } from '../../../core/common/hash-string.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { HashedCall, Lineage } from '../../../core/runaways/runaway-rules.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type {
-  AdmissionStep,
-  EditableModelCall,
-  Objection,
-  OpenAdmission,
-  PendingCall,
-  StepRun,
+import {
+  type AdmissionStep,
+  type CallEnd,
+  type EditableModelCall,
+  type Objection,
+  type OpenAdmission,
+  onCallEnd,
+  type PendingCall,
+  type StepRun,
 } from '../../call/admission-step.ts';
-import type { SettledCall } from '../../call/call-observer.ts';
 import type { HoldCause } from '../../call/waited.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
@@ -115,7 +116,7 @@ class JudgedConversation implements StepRun {
 
   decided(): void {
     const [call] = this.#admission.calls;
-    if (call !== undefined) call.onSettled = toSpendCounter(this.#watch, this.#seen);
+    if (call !== undefined) onCallEnd(call, toSpendCounter(this.#watch, this.#seen));
   }
 
   answered(status: number, fields: Fields): Fields {
@@ -140,8 +141,10 @@ class JudgedConversation implements StepRun {
 }
 
 /** A function of its own, so that the callback refers to nothing of the request. */
-function toSpendCounter(watch: RunawayWatch, seen: HashedCall): (call: SettledCall) => void {
-  return ({ spendMicros = 0 }) => watch.spent(seen, spendMicros);
+function toSpendCounter(watch: RunawayWatch, seen: HashedCall): (end: CallEnd) => void {
+  return (end) => {
+    if (end !== 'abandoned') watch.spent(seen, end.spendMicros ?? 0);
+  };
 }
 
 class JudgedRetry implements StepRun {

@@ -1,5 +1,6 @@
 // A new admission step is this much code, and a row in sidecar/steps/steps.ts.
 
+import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { AdmissionStep } from '../../../sidecar/call/admission-step.ts';
@@ -54,6 +55,14 @@ function startWindow(spec: object = { restrictedTools: ['other'] }) {
   };
   return { governor, results, send, pass };
 }
+
+it('the example in the documentation of AdmissionStep is the step that is tested here', () => {
+  const contract = readFileSync(new URL('../../../sidecar/call/admission-step.ts', import.meta.url), 'utf8');
+  const example = /```ts\n(.*?) \* ```/s.exec(contract)?.[1]?.replaceAll(/^ \* /gm, '');
+  const tested = /^function deployWindow.*?^}\n/ms.exec(readFileSync(import.meta.filename, 'utf8'))?.[0];
+  expect(example).toContain('AdmissionStep');
+  expect(example).toBe(tested);
+});
 
 it('a new step holds and denies, and other calls pass at once', () => {
   const { results, send, pass } = startWindow();

@@ -2,7 +2,9 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../../core/call/call.ts';
+import { UNSENT } from '../../../../core/decide/settlement.ts';
 import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
+import type { AllowedCall, CallSettlement } from '../../../../sidecar/call/allowed-call.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../../../sidecar/mcp/protocol.ts';
 import { OTHER_SERVICE } from '../../../../sidecar/protocol/providers.ts';
@@ -16,6 +18,16 @@ import { REPEATABLE, startAdmitting } from '../../admitting.ts';
 
 const STEP_MS = 250;
 const PAYMENTS = { requireApproval: [{ tools: ['pay'] }] };
+const NOT_RUN: CallSettlement = {
+  actual: UNSENT,
+  outcome: 'upstream-failed',
+  status: 502,
+  failure: 'UPSTREAM_UNREACHABLE',
+  usage: undefined,
+  spendMicros: undefined,
+  estimated: false,
+  estimateError: undefined,
+};
 
 function holdWith(headers: Record<string, string>) {
   return holdOf(OTHER_SERVICE, new Map(Object.entries(headers)));
@@ -165,6 +177,26 @@ it('an equal call of another request does not get an approval that a batch has t
   await pass(16);
   const single = results.filter(([result]) => result === 'allowed').length;
   expect([allowed, single]).toEqual([[0], 1]);
+});
+
+it.each([
+  ['is returned if its call is abandoned', (call: AllowedCall) => call.abandon(), [['allowed', 1]]],
+  [
+    'is consumed if its call is settled, even without having run',
+    (call: AllowedCall) => call.settle(NOT_RUN),
+    [],
+  ],
+])('an approval %s', async (_, end, expected) => {
+  const { submit, send, pass, approve, results } = startGate(PAYMENTS);
+  submit([{ ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE }], (result) => {
+    if (result.kind === 'allowed') result.allowed.forEach(end);
+  });
+  await pass(0);
+  await approve();
+  await pass(1);
+  send();
+  await pass(1);
+  expect(results).toEqual(expected);
 });
 
 function budgetOf(name: string, period: string, action: string) {
