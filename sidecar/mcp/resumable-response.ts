@@ -3,6 +3,7 @@
 // stream that stays open. Only the message that answers the call is kept.
 
 import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
+import { eventEnds } from '../protocol/event-ends.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import { answersTo, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { parseJson } from '../protocol/json/json.ts';
@@ -129,9 +130,6 @@ export class ResumableResponse implements ResponseWriter {
   }
 }
 
-/** An event ends with a line break followed by an empty line. */
-const EVENT_ENDS = ['\n\n', '\n\r', '\r\r'];
-
 const ID_LINE = /^id: ?(.{0,1024})$/gm;
 const RETRY_LINE = /^retry: ?(\d{1,7})$/gm;
 
@@ -157,10 +155,10 @@ export class EventCursor {
   /** `body` is all of the stream so far. Reads the events that are whole by now, and returns `hasResult`. Never throws. */
   advance(body: Buffer): boolean {
     const start = Math.max(this.#from, this.#searched - 1);
-    const at = Math.max(...EVENT_ENDS.map((end) => body.subarray(start).lastIndexOf(end)));
+    const end = eventEnds(body.toString('latin1', start), '').at(-1);
     this.#searched = body.length;
-    if (at < 0) return this.hasResult;
-    const events = body.subarray(this.#from, start + at + 2);
+    if (end === undefined) return this.hasResult;
+    const events = body.subarray(this.#from, start + end);
     this.#from += events.length;
     const text = events.toString('latin1');
     for (const [, id = ''] of text.matchAll(ID_LINE)) this.lastId = id;

@@ -4,6 +4,7 @@ import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 import type { ResponseHead } from '../../transport/http1/head.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import { toCoding } from '../content-encoding.ts';
+import { BETWEEN_EVENTS, eventEnds, tailAfter } from '../event-ends.ts';
 import { type AnswerRoom, COPIES } from './answer-room.ts';
 
 type Editing = {
@@ -133,8 +134,6 @@ function isOfLength(fields: Fields, at: number): boolean {
 /** Edits a message or batch, which may be any bytes. Returns the same buffer to leave it unchanged. */
 export type MessageEdit = (message: Buffer) => Buffer;
 
-const LINE_FEED = 0x0a;
-const CARRIAGE_RETURN = 0x0d;
 const DATA_LINE = /^((?:\xef\xbb\xbf)?data: ?)(.*)(\r\n|\r|\n|$)/gm;
 
 /**
@@ -149,7 +148,7 @@ export class MessageStream {
   #held: Buffer[] = [];
   /** The size of the current message so far, buffered or not. */
   #bytes = 0;
-  #previous = LINE_FEED;
+  #tail = BETWEEN_EVENTS;
 
   constructor(form: 'json' | 'events', edit: MessageEdit, maxBytes: number) {
     this.#isEvents = form === 'events';
@@ -165,12 +164,13 @@ export class MessageStream {
   push(chunk: Buffer): Buffer {
     const out: Buffer[] = [];
     let from = 0;
-    for (let at = 0; this.#isEvents && at < chunk.length; at++) {
-      if (!this.#endsEvent(chunk[at] ?? 0, this.#bytes === 0 && at === from)) continue;
-      this.#hold(chunk.subarray(from, at + 1));
+    for (const end of this.#isEvents ? eventEnds(chunk.toString('latin1'), this.#tail) : []) {
+      if (end === 0) continue;
+      this.#hold(chunk.subarray(from, end));
       out.push(this.flush());
-      from = at + 1;
+      from = end;
     }
+    this.#tail = tailAfter(this.#tail, chunk);
     this.#hold(chunk.subarray(from));
     return Buffer.concat(this.#bytes > this.#maxBytes ? [...out, ...this.#held.splice(0)] : out);
   }
@@ -188,14 +188,6 @@ export class MessageStream {
   #hold(piece: Buffer): void {
     if (piece.length > 0) this.#held.push(piece);
     this.#bytes += piece.length;
-  }
-
-  #endsEvent(byte: number, isFirst: boolean): boolean {
-    const previous = this.#previous;
-    this.#previous = byte;
-    // An event ends at the CR of its empty line. Clients wait for the following LF, so that is not buffered.
-    if (byte === LINE_FEED) return previous === LINE_FEED || isFirst;
-    return byte === CARRIAGE_RETURN && (previous === LINE_FEED || previous === CARRIAGE_RETURN);
   }
 }
 

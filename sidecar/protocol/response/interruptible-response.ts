@@ -6,15 +6,10 @@ import { toExceptionFrame } from '../bedrock/denial-response.ts';
 import { EVENT_STREAM_TYPE } from '../bedrock/event-stream/frame.ts';
 import { FrameCursor } from '../bedrock/event-stream/frame-cursor.ts';
 import { toCoding } from '../content-encoding.ts';
+import { BETWEEN_EVENTS, insertionPoints, tailAfter } from '../event-ends.ts';
 import type { HttpResponse } from '../protocol.ts';
 import { isStreamType } from '../stream-type.ts';
 import { sendResponse } from './send-response.ts';
-
-const LINE_FEED = 0x0a;
-const CARRIAGE_RETURN = 0x0d;
-
-/** Line feeds that end an event. */
-const EVENT_END = 2;
 
 /** A stream with one event on each line. */
 const JSON_LINES = /^application\/x-ndjson/i;
@@ -32,12 +27,10 @@ export class InterruptibleResponse implements ResponseWriter {
   readonly #out: ResponseWriter;
   /** Undefined before the head. */
   #fields: Fields | undefined;
-  /** The number of line feeds at the end of the written bytes, ignoring carriage returns. */
-  #lineFeeds = EVENT_END;
+  /** The last bytes that were written. */
+  #tail = BETWEEN_EVENTS;
   /** Undefined unless the response is a binary event stream of Amazon. */
   #frames: FrameCursor | undefined;
-  /** The number of line feeds that end an event of this response. */
-  #eventEnd = EVENT_END;
   #closing: Closing | undefined;
   #isOver = false;
 
@@ -73,7 +66,6 @@ export class InterruptibleResponse implements ResponseWriter {
    */
   interrupt({ answer, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
-      if (JSON_LINES.test(fieldValue(this.#fields, 'content-type') ?? '')) this.#eventEnd = 1;
       const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
       const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(answer.body);
       this.#closing = { event: last, timer, ended };
@@ -99,7 +91,7 @@ export class InterruptibleResponse implements ResponseWriter {
       this.#closeBehind(data);
       return;
     }
-    if (this.#frames === undefined) this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data);
+    if (this.#frames === undefined) this.#tail = tailAfter(this.#tail, data);
     else this.#frames.pass(data);
     this.#out.write(data);
   }
@@ -142,13 +134,15 @@ export class InterruptibleResponse implements ResponseWriter {
     this.#finish();
   }
 
-  /** Consumes `data` up to the end of the current event. Returns that offset; -1 if the event goes on. */
+  /** Consumes `data` up to the end of the current event. Returns that offset; -1 if the event continues. */
   #endOfEvent(data: Buffer): number {
     if (this.#frames !== undefined) return this.#frames.isBetweenFrames ? 0 : this.#frames.next(data, 0);
-    let end = 0;
-    for (; end < data.length && this.#lineFeeds < this.#eventEnd; end++)
-      this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
-    return this.#lineFeeds < this.#eventEnd ? -1 : end;
+    const tail = this.#tail;
+    this.#tail = tailAfter(tail, data);
+    if (!JSON_LINES.test(fieldValue(this.#fields ?? [], 'content-type') ?? ''))
+      return insertionPoints(data.toString('latin1'), tail)[0] ?? -1;
+    // The tail's last byte comes first, so that the index of a line feed is the offset after it in `data`.
+    return (tail.slice(-1) + data.toString('latin1')).indexOf('\n');
   }
 
   #finish(): void {
@@ -167,14 +161,4 @@ function isEventStream(fields: Fields): boolean {
     toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
     fieldValue(fields, 'content-length') === undefined
   );
-}
-
-/** The number of trailing line feeds after `data` is written, at most `EVENT_END`. */
-function lineFeedsBehind(before: number, data: Buffer): number {
-  let count = 0;
-  for (let at = data.length - 1; at >= 0 && count < EVENT_END; at--) {
-    if (data[at] === LINE_FEED) count += 1;
-    else if (data[at] !== CARRIAGE_RETURN) return count;
-  }
-  return Math.min(EVENT_END, count + before);
 }

@@ -1,6 +1,7 @@
 // Splits the body of an answer into events, and writes events back. Text is latin1, one character per byte, so it is
 // forwarded unchanged.
 
+import { BETWEEN_EVENTS, eventEnds, insertionPoints, tailAfter } from '../event-ends.ts';
 import { isMap, type JsonObject, parseExactly, textOf } from '../json/json.ts';
 import type { ToolDialect } from './tool-dialect.ts';
 
@@ -74,16 +75,13 @@ const JSON_LINES: EventFraming = {
   write: (event, given) => (given?.endsWith('\n') ? given : `${toData(event)}\n`),
 };
 
-/** A line end and an empty line. A CR after CRLF waits for its LF. */
-const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
 const DATA_FIELD = /^(?:\xef\xbb\xbf)?data:/;
 
 /** WHATWG HTML, "server-sent events". */
 class EventStream implements EventFraming {
   readonly keepAlive: string;
   readonly #namesEvents: boolean;
-  /** The last characters of an incomplete frame, in which its terminator may start. */
-  #carried = '';
+  #tail = BETWEEN_EVENTS;
 
   constructor({ keepAlive, namesEvents }: ToolDialect) {
     this.keepAlive = keepAlive;
@@ -91,17 +89,14 @@ class EventStream implements EventFraming {
   }
 
   cut(piece: string): number {
-    const carried = this.#carried;
-    this.#carried = '';
-    if (piece.endsWith('\n\n') || piece.endsWith('\n\r\n')) return piece.length;
-    const text = carried + piece;
-    const end = eventEnds(text).at(-1) ?? 0;
-    this.#carried = text.slice(Math.max(end, text.length - 2));
-    return Math.max(0, end - carried.length);
+    const tail = this.#tail;
+    const isComplete = piece.endsWith('\n\n') || piece.endsWith('\n\r\n');
+    this.#tail = isComplete ? BETWEEN_EVENTS : tailAfter(tail, piece);
+    return isComplete ? piece.length : (insertionPoints(piece, tail).at(-1) ?? 0);
   }
 
   split(text: string): string[] {
-    return splitAt(text, eventEnds(text));
+    return splitAt(text, eventEnds(text, '\n'));
   }
 
   dataOf(frame: string): string {
@@ -119,16 +114,9 @@ class EventStream implements EventFraming {
   }
 
   write(event: JsonObject, given: string | undefined): string {
-    if (given !== undefined && eventEnds(given).length > 0) return given;
+    if (given !== undefined && insertionPoints(given, '').length > 0) return given;
     return `${this.#namesEvents ? `event: ${textOf(event.type)}\n` : ''}data: ${toData(event)}\n\n`;
   }
-}
-
-function eventEnds(text: string): number[] {
-  const ends: number[] = [];
-  if (text.includes('\r')) while (EVENT_END.test(text)) ends.push(EVENT_END.lastIndex);
-  else for (let at = text.indexOf('\n\n'); at >= 0; at = text.indexOf('\n\n', at + 2)) ends.push(at + 2);
-  return ends;
 }
 
 /** A JSON list whose objects come one by one, as Gemini streams without `alt=sse`. */

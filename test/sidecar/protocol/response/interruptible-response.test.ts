@@ -32,6 +32,7 @@ function open(fields?: Fields) {
 it.each([
   '\n',
   '\r\n',
+  '\r',
 ])('a stream with line ends %j that is interrupted at any byte ends with whole events', async (end) => {
   const events = [
     `event: a${end}data: 1${end}${end}`,
@@ -49,6 +50,17 @@ it.each([
       const begun = events.filter((_, at) => events.slice(0, at).join('').length < cut);
       expect(seen).toEqual({ text: `<200>${begun.join('')}data: last\n\n<end>`, ends: 1 });
     }
+  }
+});
+
+it('a stream of JSON lines that is interrupted at any byte ends with whole lines', () => {
+  const stream = '{"a":1}\n{"b":2}\r\n';
+  for (let cut = 1; cut <= stream.length; cut++) {
+    const { seen, write, interrupt } = open(['content-type', 'application/x-ndjson']);
+    write(stream.slice(0, cut));
+    interrupt();
+    write(stream.slice(cut));
+    expect(seen.text).toBe(`<200>${stream.slice(0, stream.indexOf('\n', cut - 1) + 1)}data: last\n\n<end>`);
   }
 });
 

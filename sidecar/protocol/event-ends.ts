@@ -1,0 +1,46 @@
+// Finds where server-sent events end (WHATWG HTML, "parsing an event stream"): lines end in CRLF, LF or CR, and each
+// empty line ends an event. Text is latin1, so its offsets are those of the bytes.
+
+const LINE_FEED = 0x0a;
+const EMPTY_LINE = /(?<=\n)\n|(?<=[\r\n])\r\n?/g;
+
+/** The tail of a stream at its start, or between events. A tail is the last three bytes at most. */
+export const BETWEEN_EVENTS = '\n\n';
+
+/**
+ * The offsets in `chunk` at which events end, given the tail of the stream before it. They include 0 if the chunk starts
+ * between events. If the CRLF of an empty line is split between two chunks, both its CR and its LF count as an end.
+ */
+export function eventEnds(chunk: string, tail: string): number[] {
+  const ends: number[] = [];
+  if (chunk.includes('\r') || tail.includes('\r')) {
+    const text = tail + chunk;
+    while (EMPTY_LINE.test(text)) ends.push(EMPTY_LINE.lastIndex - tail.length);
+    return ends.filter((end) => end >= 0);
+  }
+  // Most streams have only LF. Searching them in place is far faster than the pattern, and an event may have 60 KB.
+  if (tail.endsWith('\n\n')) ends.push(0);
+  if (chunk[0] === '\n' && tail.endsWith('\n')) ends.push(1);
+  for (let at = chunk.indexOf('\n\n'); at >= 0; at = chunk.indexOf('\n\n', at + 1)) ends.push(at + 2);
+  return ends;
+}
+
+/**
+ * Like `eventEnds`, for a caller that inserts events. A final CR after a CRLF is not an end yet, because its LF is about
+ * to follow, and some clients split only at two equal line ends.
+ */
+export function insertionPoints(chunk: string, tail: string): number[] {
+  const ends = eventEnds(chunk, tail);
+  if (ends.at(-1) === chunk.length && tailAfter(tail, chunk) === '\r\n\r') ends.pop();
+  return ends;
+}
+
+/** The tail of the stream once `chunk` has followed `tail`. */
+export function tailAfter(tail: string, chunk: Buffer | string): string {
+  const { length } = chunk;
+  if (length < 3) return (tail + chunk.toString('latin1')).slice(-3);
+  if (typeof chunk === 'string') return chunk.slice(-3);
+  // This runs on every write, so it avoids decoding. Most writes end with an event.
+  if (chunk[length - 1] === LINE_FEED && chunk[length - 2] === LINE_FEED) return BETWEEN_EVENTS;
+  return String.fromCharCode(chunk[length - 3] ?? 0, chunk[length - 2] ?? 0, chunk[length - 1] ?? 0);
+}
