@@ -62,13 +62,9 @@ export const approvals = adminCommand({
     examples: [['kubectl flyball approvals', 'of all namespaces that you may see']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  run: async ({ settings, words: [word], terminal }, at) => {
+  positionals: { max: 0, hint: () => 'To answer a request: approve ID, or deny ID' },
+  run: async ({ settings, terminal }, at) => {
     const { history, json } = settings;
-    if (word !== undefined)
-      throw new Problem(
-        'INVALID',
-        `unexpected argument "${word}". To answer a request: approve ID, or deny ID`,
-      );
     return at.withAdmin(
       () => machineApprovals(terminal),
       async (admin) => {
@@ -82,6 +78,13 @@ export const approvals = adminCommand({
     );
   },
 });
+
+const ONE_ID = {
+  required: 'ID',
+  max: 1,
+  includesRest: true,
+  hint: () => 'Give one ID: the command approvals lists them',
+};
 
 export const approve = adminCommand({
   name: 'approve',
@@ -102,6 +105,7 @@ export const approve = adminCommand({
     ],
     table: { ...NARROWING_FLAGS, ...AMOUNT_FLAG },
   },
+  positionals: ONE_ID,
   run: (invocation, at) => answer(invocation, at, { isYes: true, amount: invocation.settings.amount }),
 });
 
@@ -122,22 +126,15 @@ export const deny = adminCommand({
     examples: [['kubectl flyball deny 3f9a1c2e07', 'the agent is notified that a person denied the request']],
     table: NARROWING_FLAGS,
   },
+  positionals: ONE_ID,
   run: (invocation, at) => answer(invocation, at, { isYes: false }),
 });
 
 async function answer(
-  {
-    settings,
-    words,
-    rest,
-    terminal,
-  }: Pick<Invocation<never>, 'words' | 'rest' | 'terminal'> & { readonly settings: object },
+  { settings, words: [id = ''], terminal }: Invocation<Record<never, never>>,
   at: Target,
   given: Pick<PersonAnswer, 'isYes' | 'amount'>,
 ): Promise<number> {
-  const [id, ...others] = [...words, ...rest];
-  if (id === undefined || others.length > 0)
-    throw new Problem('INVALID', 'give one ID: the command approvals lists them');
   const by = await at.user();
   return at.withAdmin(
     () => machineApprovals(terminal),

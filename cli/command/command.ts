@@ -27,7 +27,7 @@ export type Terminal = {
 /** The parsed command line after the name of the command. */
 export type Invocation<Table extends SettingsTable> = {
   readonly settings: SettingsOf<Table>;
-  /** The positional arguments before `--`. */
+  /** The positional arguments; see `Positionals`. */
   readonly words: readonly string[];
   /** Everything after `--`. */
   readonly rest: readonly string[];
@@ -36,6 +36,26 @@ export type Invocation<Table extends SettingsTable> = {
   readonly given: ReadonlyMap<string, string>;
   /** Version of this package. */
   readonly version: string;
+  /** `flyball` or `kubectl flyball`. */
+  readonly program: string;
+  /** Prints an error after the names of the program and the command, and returns `exitCode`. */
+  fail(message: string, exitCode: ExitCode): number;
+};
+
+/**
+ * The positional arguments that a command accepts. A command line with too few or too many is a usage error.
+ *
+ * @example { required: 'FILE', max: 1, hint: () => 'For example: flyball import config.yaml' }
+ */
+export type Positionals<Table extends SettingsTable = Record<never, never>> = {
+  /** The name of the first argument, if it may not be omitted. */
+  readonly required?: string;
+  /** Unlimited by default. */
+  readonly max?: number;
+  /** Whether arguments after `--` are positional too. By default they are only in `rest`. */
+  readonly includesRest?: boolean;
+  /** The fix that follows the error. `word` is the first unexpected argument, or '' if one is missing. */
+  hint(word: string, invocation: Invocation<Table>): string;
 };
 
 /** The headings under which the help lists commands, in this order. */
@@ -48,7 +68,7 @@ export const GROUPS = {
   shell: 'Set up your shell',
 } as const;
 
-type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 /** One command of `flyball`. */
 export type Command<Table extends SettingsTable = SettingsTable> = {
@@ -65,6 +85,8 @@ export type Command<Table extends SettingsTable = SettingsTable> = {
   /** Example command lines, each with what it does. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   readonly table: Table;
+  /** Omitted if the command validates its arguments itself, for example by subcommand. */
+  readonly positionals?: Positionals<NoInfer<Table>>;
   /** Resolves to the exit code. */
   run(invocation: Invocation<Table>): Promise<number>;
 };

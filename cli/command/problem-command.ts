@@ -2,12 +2,14 @@
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { SettingsTable } from '../../lib/runtime/settings.ts';
-import { type Command, EXIT } from './command.ts';
+import { type Command, EXIT, type ExitCode } from './command.ts';
 
-/** Wraps a command: a thrown Problem is printed with the names of program and command, and sets the exit code. */
+/**
+ * Wraps a command so that a thrown Problem is printed as its error. It then exits with `problemExitCode`: by default
+ * 2 for INVALID, and 125 for any other Problem.
+ */
 export function reportingProblems<Table extends SettingsTable>(
-  program: string,
-  command: Command<Table>,
+  command: Command<Table> & { readonly problemExitCode?: ExitCode },
 ): Command<Table> {
   return {
     ...command,
@@ -16,8 +18,8 @@ export function reportingProblems<Table extends SettingsTable>(
         return await command.run(invocation);
       } catch (error) {
         if (!(error instanceof Problem)) throw error;
-        invocation.terminal.err(`${program} ${command.name}: ${error.message}\n`);
-        return error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+        const usual = error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+        return invocation.fail(error.message, command.problemExitCode ?? usual);
       }
     },
   };

@@ -1,9 +1,9 @@
 // Runs a command line: finds the command, parses its settings and calls it.
 
 import { spellSetting } from '../../core/common/spelling.ts';
-import { isGiven, readSettings } from '../../lib/runtime/settings.ts';
+import { isGiven, readSettings, type SettingsTable } from '../../lib/runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
-import { EXIT, type Invocation, type Program, type Terminal } from './command.ts';
+import { EXIT, type Invocation, type Positionals, type Program, type Terminal } from './command.ts';
 import { renderHelp, renderOverview } from './help.ts';
 import { outStyle } from './output-style.ts';
 
@@ -37,8 +37,32 @@ export async function runProgram(program: Program, args: readonly string[], host
   const read = readSettings(command.table, { flag: parsed.flag, env, spell: spellSetting });
   if (read.kind === 'invalid') return reportUsageErrors(called, read.problems, terminal);
   const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
-  const { words, rest: afterDashes } = parsed;
-  return command.run({ settings: read.settings, given, words, rest: afterDashes, terminal, version });
+  const { positionals } = command;
+  const invocation: Invocation<typeof command.table> = {
+    ...host,
+    program: program.name,
+    settings: read.settings,
+    given,
+    words: positionals?.includesRest ? [...parsed.words, ...parsed.rest] : parsed.words,
+    rest: parsed.rest,
+    fail: (message, exitCode) => {
+      terminal.err(`${called}: ${message}\n`);
+      return exitCode;
+    },
+  };
+  const problem = positionals && positionalsProblem(positionals, invocation);
+  return problem === undefined ? command.run(invocation) : invocation.fail(problem, EXIT.usage);
+}
+
+function positionalsProblem<Table extends SettingsTable>(
+  { required, max, hint }: Positionals<Table>,
+  invocation: Invocation<Table>,
+): string | undefined {
+  const { words } = invocation;
+  if (required !== undefined && words.length === 0)
+    return `missing argument ${required}. ${hint('', invocation)}`;
+  const extra = words[max ?? words.length];
+  return extra === undefined ? undefined : `unexpected argument "${extra}". ${hint(extra, invocation)}`;
 }
 
 function help(program: Program, name: string | undefined, { terminal, version }: Host): number {

@@ -5,7 +5,7 @@ import type { Admin } from '../../lib/admin/admin.ts';
 import { adminClient } from '../../lib/admin/client.ts';
 import { url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsTable } from '../../lib/runtime/settings.ts';
-import type { Command, Invocation } from './command.ts';
+import type { Command, Invocation, Positionals } from './command.ts';
 import { reportingProblems } from './problem-command.ts';
 import { systemUser } from './system-user.ts';
 
@@ -43,6 +43,7 @@ type Definition<Own extends SettingsTable, Cluster extends SettingsTable> = Pick
   Command,
   'name' | 'summary' | 'group' | 'exitCodes'
 > & {
+  readonly positionals?: Positionals<Own | Cluster>;
   readonly flyball: Help<Own>;
   /** `kubectl flyball` adds the flags that select the cluster, before any `lastFlags` of the table. */
   readonly kubectl: Help<Cluster> & { readonly lastFlags?: Partial<Cluster> };
@@ -60,7 +61,7 @@ export function adminCommand<Own extends ReturnType<typeof controlFlag>, Cluster
 ): AdminCommand<Own, Cluster> {
   const run = async (invocation: Invocation<Own>): Promise<number> =>
     definition.run(invocation, toTarget(invocation.settings.control));
-  return { ...reportingProblems('flyball', { ...definition, ...definition.flyball, run }), definition };
+  return { ...reportingProblems({ ...definition, ...definition.flyball, run }), definition };
 }
 
 function toTarget(control: URL | undefined): Target {

@@ -29,12 +29,9 @@ export function createCompletion(loadCommands: () => Promise<readonly Command[]>
       ['flyball completion fish | source', 'in ~/.config/fish/config.fish'],
     ],
     table: {},
-    run: async ({ words, terminal }) => {
+    run: async ({ words, terminal, fail }) => {
       const script = words.length === 1 ? SCRIPTS.get(words[0] ?? '') : undefined;
-      if (script === undefined) {
-        terminal.err('flyball completion: give one shell: bash, zsh or fish\n');
-        return EXIT.usage;
-      }
+      if (script === undefined) return fail('give one shell: bash, zsh or fish', EXIT.usage);
       terminal.out(script(toCommandWords(await loadCommands())));
       return EXIT.ok;
     },

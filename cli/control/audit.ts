@@ -29,7 +29,7 @@ const TABLE = {
 } as const;
 
 /** Reads the record of the registry. */
-export const audit: Command<typeof TABLE> = reportingProblems('flyball', {
+export const audit: Command<typeof TABLE> = reportingProblems({
   name: 'audit',
   summary: 'who changed which policy when, and proof that the record is intact',
   group: 'observe',

@@ -57,7 +57,7 @@ type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
 
-export const backup: Command<typeof TABLE> = reportingProblems('flyball', {
+export const backup: Command<typeof TABLE> = reportingProblems({
   ...BACKUP_HELP,
   usage: [
     'backup save FILE --etcd URL',

@@ -57,13 +57,17 @@ export const control: Command<typeof TABLE> = {
     ],
   ],
   table: TABLE,
+  positionals: {
+    max: 0,
+    includesRest: true,
+    hint: () => 'This command takes only flags; see flyball control --help',
+  },
   run: async (invocation) => {
-    const { settings, words, rest, terminal } = invocation;
-    const missing = missingOf(settings, [...words, ...rest]);
-    if (missing !== undefined) {
-      terminal.err(`flyball control: ${missing}\n`);
-      return EXIT.usage;
-    }
+    const { settings, terminal, fail } = invocation;
+    if (settings.policies === undefined)
+      return fail('missing policies: give --policies PATH, a file or a directory', EXIT.usage);
+    if (settings.etcd === undefined)
+      return fail('missing address of etcd: give --etcd URL, such as http://127.0.0.1:2379', EXIT.usage);
     try {
       const confirmation = chooseConfirmation(settings.confirmation, terminal);
       const replica = await start(invocation, confirmation);
@@ -79,21 +83,15 @@ export const control: Command<typeof TABLE> = {
       await replica.close();
       return EXIT.ok;
     } catch (error) {
-      terminal.err(`flyball control: ${describe(error)}\n`);
-      return error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
+      return fail(
+        describe(error),
+        error instanceof Problem && error.code === 'INVALID' ? EXIT.usage : EXIT.failed,
+      );
     }
   },
 };
 
 type Control = Invocation<typeof TABLE>;
-
-function missingOf({ policies, etcd }: Control['settings'], words: readonly string[]): string | undefined {
-  if (words.length > 0)
-    return `unexpected argument "${words[0]}". This command takes only flags; see flyball control --help`;
-  if (policies === undefined) return 'missing policies: give --policies PATH, a file or a directory';
-  if (etcd === undefined) return 'missing address of etcd: give --etcd URL, such as http://127.0.0.1:2379';
-  return undefined;
-}
 
 async function start({ settings, terminal }: Control, confirmation: Confirmation) {
   const { policies = [] } = settings;

@@ -9,7 +9,7 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
 /** Runs in a pod that the chart creates. */
-export const etcdMember: Command<Record<never, never>> = reportingProblems('flyball', {
+export const etcdMember: Command<Record<never, never>> = reportingProblems({
   name: 'etcd-member',
   summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
   group: 'operate',

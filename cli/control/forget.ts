@@ -7,6 +7,7 @@ import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 
@@ -27,7 +28,7 @@ const TABLE = {
 } as const;
 
 /** Reports a dead sidecar to the control plane. */
-export const forget: Command<typeof TABLE> = {
+export const forget: Command<typeof TABLE> = reportingProblems({
   name: 'forget',
   summary: 'free the allowances and slots that a dead sidecar held',
   group: 'operate',
@@ -43,22 +44,22 @@ export const forget: Command<typeof TABLE> = {
     ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'its machine is gone for good'],
   ],
   table: TABLE,
-  run: async ({ settings: { control, instance }, words, terminal }) => {
-    const [sidecar = ''] = words;
-    const problem = problemOf(words, control);
-    if (control === undefined || problem !== undefined) {
-      terminal.err(`flyball forget: ${problem}\n`);
-      return EXIT.usage;
-    }
-    try {
-      return await forgetAt(control, { sidecar, instance }, terminal);
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball forget: ${error.message}\n`);
-      return EXIT.failed;
-    }
+  positionals: { max: 1, hint: () => 'Give one sidecar at a time' },
+  problemExitCode: EXIT.failed,
+  run: async ({ settings: { control, instance }, words: [sidecar = ''], terminal, fail }) => {
+    if (!/^[^/]+\/./.test(sidecar))
+      return fail(
+        'missing argument NAMESPACE/NAME: name the sidecar, as flyball top --control URL shows it',
+        EXIT.usage,
+      );
+    if (control === undefined)
+      return fail(
+        'missing address of the control plane: give --control URL, such as http://127.0.0.1:15592',
+        EXIT.usage,
+      );
+    return forgetAt(control, { sidecar, instance }, terminal);
   },
-};
+});
 
 /**
  * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code; rejects
@@ -66,16 +67,6 @@ export const forget: Command<typeof TABLE> = {
  */
 export async function forgetAt(control: URL, fetched: ForgetTarget, terminal: Terminal): Promise<number> {
   return show(await postForget(control, fetched.sidecar, fetched.instance), fetched, terminal);
-}
-
-function problemOf(words: readonly string[], control: URL | undefined): string | undefined {
-  const [sidecar = '', more] = words;
-  if (!/^[^/]+\/./.test(sidecar))
-    return 'missing argument NAMESPACE/NAME: name the sidecar, as flyball top --control URL shows it';
-  if (more !== undefined) return `unexpected argument "${more}". Give one sidecar at a time`;
-  if (control === undefined)
-    return 'missing address of the control plane: give --control URL, such as http://127.0.0.1:15592';
-  return undefined;
 }
 
 async function postForget(control: URL, sidecar: string, instance: string | undefined): Promise<ForgetReply> {

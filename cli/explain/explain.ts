@@ -22,6 +22,7 @@ import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/observe/
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle, PLAIN } from '../command/output-style.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { findSavedDecision } from '../serve/saved-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -53,7 +54,7 @@ const TABLE = {
 } as const;
 
 /** Resolves a decision id to policy, limit, revision, key and numbers. */
-export const explain: Command<typeof TABLE> = {
+export const explain: Command<typeof TABLE> = reportingProblems({
   name: 'explain',
   summary: 'why a call was allowed, held or denied',
   group: 'observe',
@@ -67,37 +68,31 @@ export const explain: Command<typeof TABLE> = {
     ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 --from decisions.jsonl', 'look in a decision log'],
   ],
   table: TABLE,
-  run: async ({ settings, given, words, terminal }) => {
+  problemExitCode: EXIT.failed,
+  run: async ({ settings, given, words, terminal, fail }) => {
     const id = words.find(isDecisionId) ?? words[0];
     const parts = words.filter((word) => word !== id);
     const from = settings.from?.concat(parts);
-    if (id === undefined || (from === undefined && parts.length > 0)) {
-      terminal.err('flyball explain: missing argument ID: give the value of the header flyball-decision\n');
-      return EXIT.usage;
+    if (id === undefined || (from === undefined && parts.length > 0))
+      return fail('missing argument ID: give the value of the header flyball-decision', EXIT.usage);
+    const find = (): Promise<LogEntry | undefined> => {
+      if (from !== undefined) return readLogFile(from, id);
+      return given.has('url')
+        ? fetchDecision(settings.url, id)
+        : findAnywhere(settings.url, id, terminal.env);
+    };
+    const entry = await find();
+    if (entry !== undefined) {
+      printDecision(entry, settings.json, terminal);
+      return EXIT.ok;
     }
-    try {
-      const find = (): Promise<LogEntry | undefined> => {
-        if (from !== undefined) return readLogFile(from, id);
-        return given.has('url')
-          ? fetchDecision(settings.url, id)
-          : findAnywhere(settings.url, id, terminal.env);
-      };
-      const entry = await find();
-      if (entry !== undefined) {
-        printDecision(entry, settings.json, terminal);
-        return EXIT.ok;
-      }
-      terminal.err(
-        `flyball explain: no decision ${id} ${from === undefined ? 'is remembered; older ones are in the decision log (--from FILE)' : `in ${from.join(', ')}`}\n`,
-      );
-      return EXIT.problems;
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball explain: ${error.message}\n`);
-      return EXIT.failed;
-    }
+    const where =
+      from === undefined
+        ? 'is remembered; older ones are in the decision log (--from FILE)'
+        : `in ${from.join(', ')}`;
+    return fail(`no decision ${id} ${where}`, EXIT.problems);
   },
-};
+});
 
 /**
  * Looks up a decision in the saved decisions of ended runs and at the running sidecar. Rejects with a Problem if it is

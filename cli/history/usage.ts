@@ -72,14 +72,14 @@ export const usage: Command<typeof TABLE> = {
     ['flyball usage --reset default/budget/day', 'reset this budget'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
+  positionals: { max: 0, hint: () => 'This command takes only flags; see flyball usage --help' },
+  run: async ({ settings, terminal, fail }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
     let request: UsageRequest | undefined;
     try {
-      request = readArguments(settings, words, folder);
+      request = readArguments(settings, folder);
     } catch (error) {
-      terminal.err(`flyball usage: ${toProblem(error).message}\n`);
-      return EXIT.usage;
+      return fail(toProblem(error).message, EXIT.usage);
     }
     try {
       if (request === undefined) return await showBudgets(folder, settings, terminal);
@@ -87,8 +87,7 @@ export const usage: Command<typeof TABLE> = {
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       const inUse = `a running flyball has locked ${folder}: flyball top shows its budgets, and flyball budget changes them`;
-      terminal.err(`flyball usage: ${error.code === 'CONFLICT' ? inUse : error.message}\n`);
-      return EXIT.failed;
+      return fail(error.code === 'CONFLICT' ? inUse : error.message, EXIT.failed);
     }
   },
 };
@@ -103,13 +102,8 @@ function sourceOf({ control, url }: Settings, folder: string): HistorySource {
 }
 
 /** Returns the usage query, or undefined if budgets are to be listed. Throws a Problem (INVALID). */
-function readArguments(
-  settings: Settings,
-  [word]: readonly string[],
-  folder: string,
-): UsageRequest | undefined {
+function readArguments(settings: Settings, folder: string): UsageRequest | undefined {
   const { reset, url, control, state } = settings;
-  if (word !== undefined) throw new Problem('INVALID', `unexpected argument "${word}"`);
   const isHistory = asksHistory(settings);
   if (isHistory && reset !== undefined)
     throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');

@@ -53,12 +53,8 @@ export const importLimits: Command<typeof TABLE> = {
     'docs/reference/files.md#what-import-maps lists what becomes of each setting.',
   examples: [['flyball import config.yaml > policies/imported.yaml', 'then read its comments']],
   table: TABLE,
-  run: async ({ words, settings, terminal }) => {
-    const [path, ...others] = words;
-    if (path === undefined || others.length > 0) {
-      terminal.err('flyball import: give one FILE. For example: flyball import config.yaml\n');
-      return EXIT.usage;
-    }
+  positionals: { required: 'FILE', max: 1, hint: () => 'For example: flyball import config.yaml' },
+  run: async ({ words: [path = ''], settings, terminal }) => {
     try {
       translate(await read(path), settings.writePrices, terminal);
       return EXIT.ok;

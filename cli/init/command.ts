@@ -56,7 +56,7 @@ const QUESTIONS: readonly Question[] = [
 const HEAD = ['Edit this file at any time: a running flyball reads it again. flyball check finds mistakes.'];
 
 /** Writes one new file, and never changes one that exists. */
-export const init: Command<typeof TABLE> = reportingProblems('flyball', {
+export const init: Command<typeof TABLE> = reportingProblems({
   name: 'init',
   summary: 'write a first policy',
   group: 'policies',
@@ -71,17 +71,15 @@ export const init: Command<typeof TABLE> = reportingProblems('flyball', {
     ['flyball init --daily-usd 20 < /dev/null', 'no questions'],
   ],
   table: TABLE,
+  positionals: { max: 1, hint: () => 'Give one PATH' },
   run: async (invocation) => {
-    const { terminal, words } = invocation;
-    const [path = 'policies/', ...others] = words;
-    if (others.length > 0) throw new Problem('INVALID', `unexpected argument "${others[0]}": give one PATH`);
+    const { terminal, words, fail } = invocation;
+    const [path = 'policies/'] = words;
     if (/\.(?:json|ya?ml)$/i.test(path) && !/\.ya?ml$/.test(path))
       throw new Problem('INVALID', `${path}: init writes YAML: end the name in .yaml, in small letters`);
     const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
-    if (isTaken(file)) {
-      terminal.err(`flyball init: ${file} exists, and is left as it is: edit it, or give another PATH\n`);
-      return EXIT.problems;
-    }
+    if (isTaken(file))
+      return fail(`${file} exists, and is left as it is: edit it, or give another PATH`, EXIT.problems);
     const rules: DraftRule[] = [];
     for (const question of QUESTIONS) rules.push(...(await ask(question, invocation)));
     write(file, renderComments(HEAD) + renderPolicies(basename(file, extname(file)), rules));

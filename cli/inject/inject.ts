@@ -19,6 +19,7 @@ import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { type InjectedPod, injectYaml } from './inject-yaml.ts';
 
 /** Where workloads are read from. */
@@ -44,7 +45,7 @@ const TABLE = {
 const MAX_LINE = 4_096;
 
 /** Writes the same workloads with sidecars. */
-export const inject: Command<typeof TABLE> = {
+export const inject: Command<typeof TABLE> = reportingProblems({
   name: 'inject',
   summary: 'put the sidecar into workloads of Kubernetes',
   group: 'operate',
@@ -63,31 +64,24 @@ export const inject: Command<typeof TABLE> = {
     ['kubectl get deploy coder -o yaml | flyball inject -f - | kubectl apply -f -', 'what runs already'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
+  positionals: { max: 0, hint: (word) => `For a file: -f ${word}` },
+  problemExitCode: EXIT.usage,
+  run: async ({ settings, terminal }) => {
     const { file } = settings;
-    if (file === undefined || words.length > 0) {
-      terminal.err('flyball inject: missing -f FILE. For example: flyball inject -f agent.yaml\n');
-      return EXIT.usage;
-    }
-    if (settings.image === undefined || settings.control === undefined) {
-      terminal.err(
-        'flyball inject: give --sidecar-image and --sidecar-control, or use `kubectl flyball inject`: it takes them from the cluster\n',
+    if (file === undefined)
+      throw new Problem('INVALID', 'missing -f FILE. For example: flyball inject -f agent.yaml');
+    if (settings.image === undefined || settings.control === undefined)
+      throw new Problem(
+        'INVALID',
+        'give --sidecar-image and --sidecar-control, or use `kubectl flyball inject`: it takes them from the cluster',
       );
-      return EXIT.usage;
-    }
-    try {
-      const namespaceLabels = Object.fromEntries(settings.namespaceLabels ?? []);
-      return await injectFile(file, terminal, {
-        settings: toInjectionSettings(settings, PROVIDERS),
-        placeOf: (namespace = settings.namespace) => ({ namespace, namespaceLabels }),
-      });
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball inject: ${error.message}\n`);
-      return EXIT.usage;
-    }
+    const namespaceLabels = Object.fromEntries(settings.namespaceLabels ?? []);
+    return injectFile(file, terminal, {
+      settings: toInjectionSettings(settings, PROVIDERS),
+      placeOf: (namespace = settings.namespace) => ({ namespace, namespaceLabels }),
+    });
   },
-};
+});
 
 /** What is known about the cluster in which the workloads will run. */
 export type InjectionTarget = {

@@ -2,7 +2,6 @@
 
 import { type AgentRecord, RECORD_DAYS } from '../../lib/admin/agent-record.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
@@ -39,9 +38,8 @@ export const clusterAgents = clusterCommand({
     },
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". For a namespace: -n NAME`);
+  positionals: { max: 0, hint: () => 'For a namespace: -n NAME' },
+  run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.allNamespaces
       ? undefined

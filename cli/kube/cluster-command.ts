@@ -41,7 +41,7 @@ export function clusterCommand<Table extends SettingsTable>(command: Command<Tab
       throw new Problem('INVALID', 'this command works on one namespace: give -n instead of -A');
     return command.run(invocation);
   };
-  return reportingProblems('kubectl flyball', { ...command, table, run });
+  return reportingProblems({ ...command, table, run });
 }
 
 /** The command that `flyball` has too, with the cluster as its target. */

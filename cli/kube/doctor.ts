@@ -57,10 +57,9 @@ export const clusterDoctor = clusterCommand({
     },
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, given, words, terminal }) => {
+  positionals: { max: 0, hint: () => 'The doctor checks the whole cluster' },
+  run: async ({ settings, given, terminal }) => {
     const { json, beforeInstall, namespace, release } = settings;
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". The doctor checks the whole cluster`);
     const flag = given.get('namespace') ?? given.get('release');
     if (flag !== undefined && !beforeInstall)
       throw new Problem(

@@ -23,14 +23,13 @@ export const clusterExplain = clusterCommand({
     ['kubectl flyball explain code-review-7d9f8 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 -n agents', 'one decision'],
   ],
   table: { namespace: NAMESPACE_SETTING, json: EXPLAIN_JSON, ...KUBECTL_SETTINGS },
-  run: ({ settings, words, terminal }) => {
+  positionals: {
+    required: 'POD',
+    max: 2,
+    hint: () => 'For example: explain deployment/code-review -n agents',
+  },
+  run: ({ settings, words: [name = '', id], terminal }) => {
     const { json } = settings;
-    const [name, id] = words;
-    if (name === undefined || words.length > 2)
-      throw new Problem(
-        'INVALID',
-        'missing argument POD. For example: explain deployment/code-review -n agents',
-      );
     const forwarding = { namespace: settings.namespace, name, ports: [CALL_PORT] };
     return withPortForward(new Kubectl(settings), forwarding, async (forward) => {
       const sidecar = forward.addressOf(CALL_PORT);

@@ -27,9 +27,10 @@ export const clusterInject = clusterCommand({
     ['kubectl flyball inject -f agent.yaml | kubectl apply -f -', 'where the webhook is not wanted'],
   ],
   table: { file: INJECT_FILE, namespace: NAMESPACE_SETTING, ...KUBECTL_SETTINGS },
-  run: async ({ settings, words, terminal }) => {
+  positionals: { max: 0, hint: (word) => `For a file: -f ${word}` },
+  run: async ({ settings, terminal }) => {
     const { file } = settings;
-    if (file === undefined || words.length > 0)
+    if (file === undefined)
       throw new Problem('INVALID', 'missing -f FILE. For example: inject -f agent.yaml');
     const kubectl = new Kubectl(settings);
     const [installation, namespaces, bounds, current] = await Promise.all([

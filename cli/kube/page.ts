@@ -66,10 +66,8 @@ export const clusterPage = clusterCommand({
     ['kubectl flyball page -n team-a --to maria --for 72h', 'for a team lead, to read'],
   ],
   table: TABLE,
+  positionals: { max: 0, includesRest: true, hint: (word) => `For a namespace write -n ${word}` },
   run: async (invocation) => {
-    const [word] = [...invocation.words, ...invocation.rest];
-    if (word !== undefined)
-      throw new Problem('INVALID', `unexpected argument "${word}". For a namespace write -n ${word}`);
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
   },

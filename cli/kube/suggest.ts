@@ -49,12 +49,8 @@ export const clusterSuggest = clusterCommand({
     ...SUGGEST_SETTINGS,
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0)
-      throw new Problem(
-        'INVALID',
-        `unexpected argument "${words[0]}". For a file: flyball suggest ${words[0]}`,
-      );
+  positionals: { max: 0, hint: (word) => `For a file: flyball suggest ${word}` },
+  run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.namespace ?? (await kubectl.currentNamespace());
     const pods = await findLoggingPods(kubectl, { namespace, selector: settings.selector }, terminal);

@@ -33,9 +33,8 @@ export const clusterTop = clusterCommand({
     ['kubectl flyball top --once --json | jq .limits', 'for a script'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". For one pod: explain POD`);
+  positionals: { max: 0, hint: () => 'For one pod: explain POD' },
+  run: async ({ settings, terminal }) => {
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {

@@ -37,12 +37,8 @@ export const clusterUninstall = clusterCommand({
     },
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0)
-      throw new Problem(
-        'INVALID',
-        `unexpected argument "${words[0]}". The command finds the installation by itself`,
-      );
+  positionals: { max: 0, hint: () => 'The command finds the installation by itself' },
+  run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const plan = planRemoval(await surveyCluster(kubectl));
     const { installation } = plan;

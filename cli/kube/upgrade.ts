@@ -52,9 +52,8 @@ export const clusterUpgrade = clusterCommand({
     pause: { flag: '--pause', parser: duration(), default: '5s', doc: 'Between two pods.' },
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". Give a namespace with -n`);
+  positionals: { max: 0, hint: () => 'Give a namespace with -n' },
+  run: async ({ settings, terminal }) => {
     const kubectl = new Kubectl(settings);
     const namespace = settings.all ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
     const [installation, pods] = await Promise.all([

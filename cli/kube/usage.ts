@@ -1,6 +1,5 @@
 // `kubectl flyball usage`.
 
-import { Problem } from '../../lib/runtime/problem.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { HISTORY_FLAGS, readHistoryFlags } from '../history/history-flags.ts';
 import { readNow, showHistory } from '../history/show-history.ts';
@@ -27,10 +26,9 @@ export const clusterUsage = clusterCommand({
     ),
     ...KUBECTL_SETTINGS,
   },
-  run: async ({ settings, words, terminal }) => {
+  positionals: { max: 0, hint: () => 'For a namespace: -n NAME' },
+  run: async ({ settings, terminal }) => {
     const { allNamespaces, by, focus } = settings;
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". For a namespace: -n NAME`);
     const flags =
       allNamespaces && !focus ? { ...settings, by: by ?? (['namespace', 'agent'] as const) } : settings;
     // Validate the flags before the cluster is contacted.

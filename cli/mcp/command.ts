@@ -53,10 +53,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   run: async (given) => {
     const invocation = withOneSidecar(given);
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation) ?? teamProblem(invocation);
-    if (problem !== undefined) {
-      invocation.terminal.err(`flyball mcp: ${problem}\n`);
-      return EXIT.usage;
-    }
+    if (problem !== undefined) return invocation.fail(problem, EXIT.usage);
     if (invocation.words.length === 0) return runServer(invocation);
     // Loaded lazily: it reads policies, which a server that joins a sidecar does not need.
     const { editConfigFiles } = await import('./config-files.ts');

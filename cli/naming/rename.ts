@@ -19,7 +19,7 @@ const TABLE = {
 } as const;
 
 /** Copies the saved use of one agent to another name. */
-export const rename: Command<typeof TABLE> = reportingProblems('flyball', {
+export const rename: Command<typeof TABLE> = reportingProblems({
   name: 'rename',
   summary: 'give an agent another name, with what it has spent',
   group: 'govern',

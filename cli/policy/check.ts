@@ -48,12 +48,10 @@ export const check: Command<typeof TABLE> = {
     ['cat policy.yaml | flyball check - --json', 'from standard input, for a program'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
+  run: async ({ settings, words, terminal, fail }) => {
     const sources = [...new Set(words), ...(settings.policies === undefined ? [] : [settings.policies])];
-    if (sources.length === 0) {
-      terminal.err('flyball check: missing argument PATH. For example: flyball check policies/\n');
-      return EXIT.usage;
-    }
+    if (sources.length === 0)
+      return fail('missing argument PATH. For example: flyball check policies/', EXIT.usage);
     const results: ReturnType<typeof toJson>[] = [];
     for (const source of sources) {
       const load = await withNameWarnings(await readPolicyFiles(source), terminal.env);

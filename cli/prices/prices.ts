@@ -4,12 +4,12 @@ import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import type { DatedPrice, PriceBook } from '../../core/prices/list/price-book.ts';
 import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../../core/prices/price.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { type UnpricedModels, versionsFor } from '../../sidecar/protocol/meter/prices.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { readPriceBook } from './price-book.ts';
@@ -34,7 +34,7 @@ const TABLE = {
 type Printing = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { readonly wallMs: number };
 
 /** Prints the prices that a sidecar with the same settings uses; exit code 1 for a model without a price. */
-export const prices: Command<typeof TABLE> = {
+export const prices: Command<typeof TABLE> = reportingProblems({
   name: 'prices',
   summary: 'what models cost; update takes new prices',
   group: 'policies',
@@ -51,27 +51,19 @@ export const prices: Command<typeof TABLE> = {
     ['flyball prices --prices prices.json', 'is this file valid, and what does it say'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
+  problemExitCode: EXIT.problems,
+  run: async ({ settings, words, terminal, fail }) => {
     const isUpdate = words[0] === 'update';
     const [word, ...others] = isUpdate ? words.slice(1) : words;
-    if (others.length > 0) {
-      terminal.err(`flyball prices: one ${isUpdate ? 'FILE or URL' : 'MODEL'} at a time\n`);
-      return EXIT.usage;
-    }
-    try {
-      if (isUpdate) return await (await import('./update.ts')).updatePrices(word, settings, terminal);
-      const book = await readPriceBook(settings, terminal.env, (file) =>
-        terminal.err(`flyball prices: ${file} cannot be used and is ignored: run flyball prices update\n`),
-      );
-      const printing = { settings, terminal, wallMs: Date.now() };
-      return word === undefined ? printAll(book, printing) : printModel(word, book, printing);
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball prices: ${error.message}\n`);
-      return EXIT.problems;
-    }
+    if (others.length > 0) return fail(`one ${isUpdate ? 'FILE or URL' : 'MODEL'} at a time`, EXIT.usage);
+    if (isUpdate) return (await import('./update.ts')).updatePrices(word, settings, terminal);
+    const book = await readPriceBook(settings, terminal.env, (file) =>
+      terminal.err(`flyball prices: ${file} cannot be used and is ignored: run flyball prices update\n`),
+    );
+    const printing = { settings, terminal, wallMs: Date.now() };
+    return word === undefined ? printAll(book, printing) : printModel(word, book, printing);
   },
-};
+});
 
 function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): number {
   const date = book.dates.table ?? book.dates.list;

@@ -141,21 +141,19 @@ export const run: Command<typeof TABLE> = {
     ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
   ],
   table: TABLE,
+  positionals: { max: 0, hint: () => 'Put the command to run after --' },
   run: async (invocation) => {
-    const { terminal, settings, rest } = invocation;
-    const reject = (problem: string): number => {
-      terminal.err(`flyball run: ${problem}\n`);
-      return EXIT.usage;
-    };
+    const { terminal, settings, rest, fail } = invocation;
     const problem =
       holdProblem(invocation) ??
       usageProblem(invocation) ??
       keepProblem(invocation) ??
       limitsProblem(invocation);
-    if (problem !== undefined) return reject(problem);
+    if (problem !== undefined) return fail(problem, EXIT.usage);
     if (!settings.holdKeys) return govern(invocation, undefined);
     const held = (await import('./hold-keys.ts')).holdKeys(rest, terminal.env, settings.upstreams);
-    if (held.kind === 'invalid') return reject(`${invocation.given.get('holdKeys')}: ${held.problem}`);
+    if (held.kind === 'invalid')
+      return fail(`${invocation.given.get('holdKeys')}: ${held.problem}`, EXIT.usage);
     // From here on, no variable or helper process can inherit a key.
     return govern({ ...invocation, terminal: { ...terminal, env: held.env } }, held);
   },
@@ -227,8 +225,7 @@ function limitsProblem({ settings, terminal }: RunInvocation): string | undefine
   return settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined;
 }
 
-function usageProblem({ settings, given, words, rest, terminal }: RunInvocation): string | undefined {
-  if (words.length > 0) return `unexpected argument "${words[0]}". Put the command to run after --`;
+function usageProblem({ settings, given, rest, terminal }: RunInvocation): string | undefined {
   if (rest.length === 0)
     return 'missing argument COMMAND. For example: flyball run --policies policies/ -- python agent.py';
   const isTeam = settings.join?.protocol === 'https:';

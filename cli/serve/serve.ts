@@ -49,14 +49,12 @@ export const serve: Command<typeof TABLE> = {
     ['flyball serve --policies p.yaml --agents coder,reviewer', 'other names are rejected'],
   ],
   table: TABLE,
-  run: async ({ settings, given, words, rest, version, terminal }) => {
-    if (words.length + rest.length > 0) {
-      const word = words[0] ?? rest[0];
-      terminal.err(
-        `flyball serve: unexpected argument "${word}". To govern one command: flyball run -- ${word}\n`,
-      );
-      return EXIT.usage;
-    }
+  positionals: {
+    max: 0,
+    includesRest: true,
+    hint: (word) => `To govern one command: flyball run -- ${word}`,
+  },
+  run: async ({ settings, given, version, terminal }) => {
     const problem =
       settingsProblem(given) ??
       serverProblem(given, settings) ??

@@ -96,12 +96,9 @@ export const simulate: Command<typeof TABLE> = {
     ['flyball simulate policies/ --from week.jsonl --markdown | gh pr comment -F -', 'on a pull request'],
   ],
   table: TABLE,
+  positionals: { required: 'POLICY', hint: () => 'For example: flyball simulate policy.yaml --runaway' },
   run: async (invocation) => {
-    const { settings, words, terminal } = invocation;
-    const fail = (problem: string, code: number): number => {
-      terminal.err(`flyball simulate: ${problem}\n`);
-      return code;
-    };
+    const { settings, words, terminal, fail } = invocation;
     const problem = usageProblem(invocation);
     if (problem !== undefined) return fail(problem, EXIT.usage);
     const [path = '', ...moreLogs] = words;
@@ -136,8 +133,6 @@ export const simulate: Command<typeof TABLE> = {
 
 function usageProblem({ settings, words, given }: Invocation<typeof TABLE>): string | undefined {
   const { from, runaway, json, markdown } = settings;
-  if (words.length === 0)
-    return 'missing argument POLICY. For example: flyball simulate policy.yaml --runaway';
   if (runaway === (from !== undefined)) return 'give either --from LOG or --runaway';
   if (json && markdown) return 'give either --json or --markdown';
   if (runaway) return words.length > 1 ? 'give one POLICY: a file, or a directory of several' : undefined;

@@ -14,7 +14,14 @@ import { outStyle } from '../command/output-style.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
 import { tableLines } from '../terminal/table.ts';
 import { machineStops, type StopAdmin } from './machine-stops.ts';
-import { checkTyping, END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
+import {
+  checkTyping,
+  END_FLAGS,
+  NO_TARGET_ARGUMENT,
+  readEnd,
+  readTarget,
+  TARGET_FLAGS,
+} from './stop-flags.ts';
 import { describeStop, describeTarget, toTargetFlags } from './stop-words.ts';
 
 const CONTROL = controlFlag(
@@ -74,12 +81,13 @@ export const stop = adminCommand({
     table: { ...CLUSTER_TARGET_FLAGS, ...END_FLAGS },
     lastFlags: END_FLAGS,
   },
-  run: async ({ settings, words, rest, terminal }, at) => {
+  positionals: NO_TARGET_ARGUMENT,
+  run: async ({ settings, terminal }, at) => {
     checkTyping(settings);
     // Of two invalid flags, the programs report different ones first.
-    if (at.kind !== 'cluster') readTarget(settings, [...words, ...rest]);
+    if (at.kind !== 'cluster') readTarget(settings);
     const end = readEnd(settings, Date.now());
-    const { target, by } = await readSubject(settings, [...words, ...rest], at);
+    const { target, by } = await readSubject(settings, at);
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
@@ -121,8 +129,9 @@ export const resume = adminCommand({
     examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
     table: CLUSTER_TARGET_FLAGS,
   },
-  run: async ({ settings, words, rest, terminal }, at) => {
-    const { target, by } = await readSubject(settings, [...words, ...rest], at);
+  positionals: NO_TARGET_ARGUMENT,
+  run: async ({ settings, terminal }, at) => {
+    const { target, by } = await readSubject(settings, at);
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
@@ -167,10 +176,9 @@ export const stops = adminCommand({
     examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  run: async ({ settings, words, terminal }, at) => {
+  positionals: { max: 0, hint: (_, { program }) => `To stop an agent: ${program} stop` },
+  run: async ({ settings, terminal }, at) => {
     const { history, json } = settings;
-    if (words.length > 0)
-      throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: ${at.program} stop`);
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
@@ -207,10 +215,9 @@ export async function applyStop(
 /** What the flags name, in a cluster by default in the namespace of the context, and who acts on it. */
 async function readSubject(
   flags: SettingsOf<typeof TARGET_FLAGS> & { readonly allNamespaces?: boolean },
-  words: readonly string[],
   at: Target,
 ): Promise<Pick<StopAction, 'target' | 'by'>> {
-  const named = readTarget(flags, words);
+  const named = readTarget(flags);
   const isPlaced = flags.everything || flags.allNamespaces || named.namespace !== undefined;
   const [namespace, by] = await Promise.all([isPlaced ? undefined : at.namespace(), at.user()]);
   return { target: namespace === undefined ? named : { ...named, namespace }, by };

@@ -10,6 +10,7 @@ import { NAME, name, pairs } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, duration, string } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
+import type { Positionals } from '../command/command.ts';
 
 const YEAR_MS = 366 * 24 * 3_600_000;
 
@@ -55,16 +56,19 @@ export const END_FLAGS = {
   },
 } as const;
 
+/** A target is named by flags, not by a positional argument. */
+export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
+  max: 0,
+  includesRest: true,
+  hint: (word, { settings }) =>
+    settings.agent === undefined && !settings.everything
+      ? `For an agent write --agent ${word}`
+      : 'Put a value with spaces or * in quotes',
+};
+
 /** Throws a Problem (INVALID) unless the flags name one target. */
-export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readonly string[]): StopTarget {
+export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>): StopTarget {
   const named = TARGET_PARTS.filter((part) => flags[part] !== undefined);
-  if (words.length > 0) {
-    const fix =
-      flags.agent === undefined && !flags.everything
-        ? `For an agent write --agent ${words[0]}`
-        : 'Put a value with spaces or * in quotes';
-    throw new Problem('INVALID', `unexpected argument "${words[0]}". ${fix}`);
-  }
   if (flags.everything && named.length > 0)
     throw new Problem('INVALID', `--everything does not go with --${named[0]}: give one of them`);
   if (!flags.everything && named.length === 0)

@@ -9,12 +9,12 @@ import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
 import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle, PLAIN } from '../command/output-style.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
 import { replayLogs } from '../simulate/log-replay.ts';
 import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
@@ -63,7 +63,7 @@ export const SUGGEST_SETTINGS = {
 } as const;
 
 /** Prints one policy for each namespace of the log. */
-export const suggest: Command<typeof SUGGEST_SETTINGS> = {
+export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   name: 'suggest',
   summary: 'limits to start with, from a decision log',
   group: 'policies',
@@ -83,23 +83,13 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
     ['flyball suggest decisions.jsonl* --headroom 2', 'rotated parts, more room'],
   ],
   table: SUGGEST_SETTINGS,
+  positionals: { required: 'FILE', hint: () => 'Give a file that run or serve wrote with --decision-log' },
+  problemExitCode: EXIT.failed,
   run: async ({ settings, words, terminal }) => {
-    if (words.length === 0) {
-      terminal.err(
-        'flyball suggest: missing argument FILE: give a file that run or serve wrote with --decision-log\n',
-      );
-      return EXIT.usage;
-    }
-    try {
-      const empty = `there is no allowed call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
-      return await suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball suggest: ${error.message}\n`);
-      return EXIT.failed;
-    }
+    const empty = `there is no allowed call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+    return suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
   },
-};
+});
 
 /** The decision logs, the name of the command, and its message if the logs have no allowed call. */
 type SuggestionSource = {

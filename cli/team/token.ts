@@ -36,22 +36,17 @@ export const token: Command<typeof TABLE> = {
     'error: a line with it in the --revoked file of the server revokes this token. See docs/guides/team-server.md#give-tokens.',
   examples: [['flyball token alice --key signing.key > alice.token', 'valid for 90 days']],
   table: TABLE,
-  run: async ({ settings: { key, days }, words, terminal }) => {
+  run: async ({ settings: { key, days }, words, terminal, fail }) => {
     const [user = ''] = words;
-    if (words.length !== 1 || !CLEAN_ID.test(user) || key === undefined) {
-      terminal.err(
-        'flyball token: give one USER and --key FILE, as in: flyball token alice --key signing.key\n',
-      );
-      return EXIT.usage;
-    }
+    if (words.length !== 1 || !CLEAN_ID.test(user) || key === undefined)
+      return fail('give one USER and --key FILE, as in: flyball token alice --key signing.key', EXIT.usage);
     const claims = { sub: user, jti: randomUUID(), exp: Math.floor(Date.now() / 1_000) + days * 86_400 };
     try {
       const [signingKey, alg] = await readKey(key);
       const { SignJWT } = await import('jose');
       terminal.out(`${await new SignJWT(claims).setProtectedHeader({ alg }).sign(signingKey)}\n`);
     } catch (error) {
-      terminal.err(`flyball token: ${toProblem(error).message}\n`);
-      return EXIT.failed;
+      return fail(toProblem(error).message, EXIT.failed);
     }
     const until = new Date(claims.exp * 1_000).toISOString().slice(0, 10);
     terminal.err(

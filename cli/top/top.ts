@@ -66,16 +66,12 @@ export const top: Command<typeof TABLE> = {
     ['flyball top --control http://127.0.0.1:15592', 'the control plane'],
   ],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
-    if (words.length > 0) {
-      terminal.err(`flyball top: unexpected argument "${words[0]}". Give an address with --url\n`);
-      return EXIT.usage;
-    }
+  positionals: { max: 0, hint: () => 'Give an address with --url' },
+  run: async ({ settings, terminal, fail }) => {
     const { control, url: sidecar, json } = settings;
     const watch = control === undefined ? watchSidecar(sidecar, json) : watchCluster(control, json);
     if (await showTop(watch, settings, terminal)) return EXIT.ok;
-    terminal.err(`flyball top: ${control === undefined ? noSidecar(sidecar) : noReplica(control)}\n`);
-    return EXIT.failed;
+    return fail(control === undefined ? noSidecar(sidecar) : noReplica(control), EXIT.failed);
   },
 };
 

@@ -58,7 +58,7 @@ const TABLE = {
 type DoctorInvocation = Invocation<typeof TABLE>;
 
 /** Prints the findings of all checks. The exit code is 1 if one is an error. */
-export const doctor: Command<typeof TABLE> = reportingProblems('flyball', {
+export const doctor: Command<typeof TABLE> = reportingProblems({
   name: 'doctor',
   summary: 'what is wrong with Flyball on this machine, and the fix',
   group: 'observe',
@@ -74,12 +74,10 @@ export const doctor: Command<typeof TABLE> = reportingProblems('flyball', {
     ['flyball doctor --connect', 'can the providers be reached?'],
   ],
   table: TABLE,
+  positionals: { max: 0, hint: () => 'Give policies as --policies PATH' },
   run: async (invocation) => {
-    const { settings, given, words, terminal } = invocation;
-    const problem =
-      words.length > 0
-        ? `unexpected argument "${words[0]}". Give policies as --policies PATH`
-        : memberProblem(given, settings.join?.protocol === 'https:');
+    const { settings, given, terminal } = invocation;
+    const problem = memberProblem(given, settings.join?.protocol === 'https:');
     if (problem !== undefined) throw new Problem('INVALID', problem);
     const laptop = await look(invocation);
     const found = [];
