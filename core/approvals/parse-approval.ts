@@ -2,52 +2,45 @@
 
 import { UNITS } from '../call/unit.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
+import { type Check, integer, isTimeMs, oneOf, optional, string } from '../common/value-checks.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Question } from './approval.ts';
 
-type Checks<Of> = Readonly<Record<keyof Of, (value: unknown) => boolean>>;
+type Checks<Of> = Readonly<Record<keyof Of, Check>>;
 
 /** The most characters of `what`. */
 export const MAX_WHAT = 512;
 
-/** The last time that a Date can hold. */
-export const MAX_TIME_MS = 8.64e15;
-
-const text = (most: number) => (value: unknown) => typeof value === 'string' && value.length <= most;
-
-const whole = (most: number) => (value: unknown) =>
-  Number.isInteger(value) && Number(value) >= 0 && Number(value) <= most;
-
 const BUDGET: Checks<AskedBudget> = {
-  rule: text(1_024),
-  key: (value) => Array.isArray(value) && value.length <= 10 && value.every(text(256)),
-  payer: text(513),
-  unit: (value) => UNITS.some((unit) => unit === value),
-  amount: whole(MAX_STEPS),
-  endMs: (value) => value === undefined || whole(MAX_TIME_MS)(value),
+  rule: string(1_024),
+  key: (value) => Array.isArray(value) && value.length <= 10 && value.every(string(256)),
+  payer: string(513),
+  unit: oneOf(UNITS),
+  amount: integer(0, MAX_STEPS),
+  endMs: optional(isTimeMs),
 };
 
 const QUESTION: Checks<Omit<Question, 'budget'>> = {
-  namespace: text(256),
-  agent: text(256),
-  user: text(256),
-  isOfMember: (value) => value === undefined || typeof value === 'boolean',
-  policy: text(512),
-  what: text(MAX_WHAT),
-  digest: text(64),
-  shown: text(MAX_SHOWN),
+  namespace: string(256),
+  agent: string(256),
+  user: string(256),
+  isOfMember: optional(oneOf([true, false])),
+  policy: string(512),
+  what: string(MAX_WHAT),
+  digest: string(64),
+  shown: string(MAX_SHOWN),
 };
 
 const REQUEST: Checks<Omit<Approval, keyof Question>> = {
-  id: text(64),
-  subject: text(64),
-  state: (value) => APPROVAL_STATES.some((state) => state === value),
-  askedMs: whole(MAX_TIME_MS),
-  untilMs: whole(MAX_TIME_MS),
-  by: text(256),
-  answeredMs: whole(MAX_TIME_MS),
-  claim: text(64),
-  isNotified: (value) => typeof value === 'boolean',
+  id: string(64),
+  subject: string(64),
+  state: oneOf(APPROVAL_STATES),
+  askedMs: isTimeMs,
+  untilMs: isTimeMs,
+  by: string(256),
+  answeredMs: isTimeMs,
+  claim: string(64),
+  isNotified: oneOf([true, false]),
 };
 
 /** Undefined if the data is not a valid question. */
@@ -69,7 +62,7 @@ export function parseApprovals(data: unknown): Approval[] {
 
 function pick<Of>(checks: Checks<Of>, data: unknown): Of | undefined {
   const fields = mapOf(data);
-  const entries: [string, (value: unknown) => boolean][] = Object.entries(checks);
+  const entries: [string, Check][] = Object.entries(checks);
   if (!entries.every(([name, isValid]) => isValid(fields[name]))) return undefined;
   return Object.fromEntries(entries.map(([name]) => [name, fields[name]])) as Of; // Each field was checked.
 }

@@ -1,41 +1,35 @@
 // Parses the JSON of a task, as it is stored and sent (format 1).
 
+import { type Check, integer, isTimeMs, oneOf, optional, string } from '../common/value-checks.ts';
 import { CALLER_ID, MAX_TTL_MS, TASK_ID, TASK_STATES, type Task } from './task.ts';
 
 const MAX_TASK_LENGTH = 4_096;
 
-/** The last time that a Date can hold. */
-const MAX_TIME_MS = 8.64e15;
-
-type Check = (value: unknown) => boolean;
-
-const isText = (value: unknown): value is string => typeof value === 'string';
-
 const CHECKS: Readonly<Record<keyof Task, Check>> = {
-  id: (value) => isText(value) && TASK_ID.test(value),
-  caller: (value) => isText(value) && CALLER_ID.test(value),
-  member: optional(isText),
+  id: (value) => typeof value === 'string' && TASK_ID.test(value),
+  caller: (value) => typeof value === 'string' && CALLER_ID.test(value),
+  member: optional(string()),
   state: oneOf(TASK_STATES),
   executed: oneOf([true, false, null]),
-  reason: optional(isText),
+  reason: optional(string()),
   result: optional(
     having({
-      status: whole(200, 999),
-      fields: (value) => Array.isArray(value) && value.every(isText),
-      bytes: whole(0, Number.MAX_SAFE_INTEGER),
+      status: integer(200, 999),
+      fields: (value) => Array.isArray(value) && value.every(string()),
+      bytes: integer(0, Number.MAX_SAFE_INTEGER),
     }),
   ),
-  upstream: isText,
-  tool: isText,
-  remoteId: optional(isText),
-  fingerprint: optional(isText),
+  upstream: string(),
+  tool: string(),
+  remoteId: optional(string()),
+  fingerprint: optional(string()),
   isReplayed: oneOf([true, false]),
-  callback: optional(isText),
-  createdMs: whole(0, MAX_TIME_MS),
-  updatedMs: whole(0, MAX_TIME_MS),
-  ttlMs: whole(0, MAX_TTL_MS),
-  worker: having({ place: isText, instance: isText }),
-  leaseEndMs: whole(0, MAX_TIME_MS),
+  callback: optional(string()),
+  createdMs: isTimeMs,
+  updatedMs: isTimeMs,
+  ttlMs: integer(0, MAX_TTL_MS),
+  worker: having({ place: string(), instance: string() }),
+  leaseEndMs: isTimeMs,
 };
 
 const isTask = having(CHECKS);
@@ -60,16 +54,4 @@ function having(checks: Readonly<Record<string, Check>>): Check {
     value instanceof Object &&
     entries.every(([name, check]) => check(Reflect.get(value, name))) &&
     Object.entries(value).every(([name, field]) => Object.hasOwn(checks, name) || !(field instanceof Object));
-}
-
-function whole(min: number, max: number): Check {
-  return (value) => typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
-}
-
-function oneOf(values: readonly unknown[]): Check {
-  return (value) => values.includes(value);
-}
-
-function optional(check: Check): Check {
-  return (value) => value === undefined || check(value);
 }
