@@ -1,5 +1,6 @@
 // Checks that the CustomResourceDefinitions exist and have all policy fields.
 
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
@@ -47,11 +48,10 @@ const old: Check = {
         return actual === undefined ? [] : missingFields(partOf(crdOf(kind), part) ?? {}, actual, part);
       });
       if (lacking.length === 0) return [];
-      const others = lacking.length === 1 ? '' : ` and ${lacking.length - 1} more`;
       return [
         {
           where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
-          problem: `it is older than this version: it does not know ${lacking[0]}${others}`,
+          problem: `it is older than this version: it does not know ${abbreviateList(lacking, 1)}`,
           fix: APPLY,
         },
       ];

@@ -1,5 +1,6 @@
 // `kubectl flyball agents`.
 
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { type AgentRecord, RECORD_DAYS } from '../../lib/admin/agent-record.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
@@ -93,6 +94,5 @@ function lastCallText({ lastCall, isLastCallExact }: AgentRecord, wallMs: number
 }
 
 function firstOf(names: readonly string[], count: number): string {
-  const rest = names.length > count ? ` and ${names.length - count} more` : '';
-  return names.slice(0, count).join(', ') + rest || '-';
+  return abbreviateList(names, count) || '-';
 }

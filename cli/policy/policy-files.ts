@@ -3,6 +3,7 @@
 import type { Dirent } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { extname, join, resolve } from 'node:path';
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { fileProblem, type SourceProblem } from '../../core/policy/policy-source.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { decodeText } from '../../lib/runtime/text-file.ts';
@@ -111,8 +112,7 @@ async function isFolder(directory: string, entry: Dirent): Promise<boolean> {
 
 function describeLeftOut(directory: string, names: readonly string[], reason: string): string[] {
   if (names.length === 0) return [];
-  const shown = names.toSorted().slice(0, MAX_NAMES_SHOWN);
-  const list = shown.map((name) => toPrintable(name, MAX_NAME_LENGTH)).join(', ');
-  const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : '';
-  return [`${directory}: ${list}${more} ${names.length === 1 ? 'is' : 'are'} left out: ${reason}`];
+  const printable = names.toSorted().map((name) => toPrintable(name, MAX_NAME_LENGTH));
+  const list = abbreviateList(printable, MAX_NAMES_SHOWN);
+  return [`${directory}: ${list} ${names.length === 1 ? 'is' : 'are'} left out: ${reason}`];
 }

@@ -1,5 +1,6 @@
 // The providers that sell a model, for `flyball prices MODEL`.
 
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import type { PriceBook } from '../../core/prices/list/price-book.ts';
 import type { UnpricedModels } from '../../sidecar/protocol/meter/prices.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -32,9 +33,8 @@ export function explainMissingPrice(
   if (names.length === 0)
     return `no price is known for ${quoted}, and limits in dollars deny it: run flyball prices update, or ${ADD_PRICE}`;
   // Short names keep the line short.
-  const named = names.toSorted((a, b) => a.length - b.length).slice(0, MAX_NAMED);
-  const others = names.length > named.length ? ` and ${names.length - named.length} more` : '';
-  return `the price of ${quoted} depends on its provider: write PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. It has a price at ${named.join(', ')}${others}`;
+  const named = names.toSorted((a, b) => a.length - b.length);
+  return `the price of ${quoted} depends on its provider: write PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. It has a price at ${abbreviateList(named, MAX_NAMED)}`;
 }
 
 function reportsCost({ catalog, url, sellerAt }: SellingProvider): boolean {

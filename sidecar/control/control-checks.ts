@@ -1,5 +1,6 @@
 // The checks about the control plane that `/readyz` shows. Their texts are written for people.
 
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
@@ -91,6 +92,5 @@ const MAX_NAMES = 3;
 
 function namesOf(rules: readonly LimitRule[]): string {
   const names = [...new Set(rules.map((rule) => `${policyLabel(policyOf(rule))} ${rule.limit}`))];
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
-  return names.slice(0, MAX_NAMES).join(', ') + more;
+  return abbreviateList(names, MAX_NAMES);
 }

@@ -1,5 +1,6 @@
 // Starts to capture the calls that ignore the base URLs (docs/guides/agents-and-providers.md#capture).
 
+import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -54,7 +55,9 @@ export async function openCapture(
   const lacking = wanted.filter((name) => !certified.has(name));
   if (lacking.length > 0) {
     hosts.exclude(lacking);
-    log.warn('these hosts are not captured until the pod is replaced', { address: summarize(lacking) });
+    log.warn('these hosts are not captured until the pod is replaced', {
+      address: abbreviateList(lacking, MAX_LISTED_HOSTS, ','),
+    });
   }
   const listeners = { onUnknown: warnOncePerHost(log), observer };
   const hop = ownProxy?.url ?? toPlainHop(options.proxy);
@@ -94,11 +97,6 @@ export async function openCapture(
       return hosts.close();
     },
   };
-}
-
-function summarize(names: readonly string[]): string {
-  const more = names.length - MAX_LISTED_HOSTS;
-  return names.slice(0, MAX_LISTED_HOSTS).join() + (more > 0 ? ` and ${more} more` : '');
 }
 
 /** The hosts are those of the catalog, so their number is bounded. */
