@@ -10,7 +10,7 @@ import type { ToolHead } from '../front-ends/http/tool-protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { MessageEdit } from '../protocol/response/edited-response.ts';
 import { fieldValue } from '../transport/http1/fields.ts';
-import type { Upstream } from '../upstream/upstream.ts';
+import { isBelow, type Upstream } from '../upstream/upstream.ts';
 import { ENDPOINTS, toEndpoint, toId } from './request.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -109,7 +109,7 @@ export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): Messa
 
 /** The path at the sidecar. The upstream that served the card is tried first. */
 function pathTo(url: URL | null, tenant: string | undefined, served: Upstream, all: Iterable<Upstream>) {
-  const upstream = url && [served, ...all].find((each) => isBelow(url, each));
+  const upstream = url && [served, ...all].find((each) => isServedBy(url, each));
   if (!upstream) return undefined;
   const below = url.pathname.slice(upstream.paths.base.length);
   // The card of one server is no evidence about another.
@@ -121,8 +121,8 @@ function pathTo(url: URL | null, tenant: string | undefined, served: Upstream, a
   return `/upstream/${upstream.name}${below}${url.search}`;
 }
 
-function isBelow(url: URL, { service, origin, paths }: Upstream): boolean {
-  if (service !== OTHER_SERVICE || !`${url.pathname}/`.startsWith(`${paths.base}/`)) return false;
+function isServedBy(url: URL, { service, origin, paths }: Upstream): boolean {
+  if (service !== OTHER_SERVICE || !isBelow(url.pathname, paths.base)) return false;
   if (url.origin === origin) return true;
   const server = new URL(origin);
   return url.protocol === server.protocol && url.port === server.port && isHere(url) && isHere(server);

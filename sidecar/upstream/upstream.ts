@@ -52,6 +52,11 @@ export type UpstreamPaths = {
   readonly origin: '';
 };
 
+/** Whether `path` is `prefix` or a path below it. `prefix` is literal, and has no trailing slash. */
+export function isBelow(path: string, prefix: string): boolean {
+  return `${path}/`.startsWith(`${prefix}/`);
+}
+
 /** The timeouts of an upstream. If one is undefined, each call sets its own. */
 export type UpstreamTimeouts = {
   readonly connectMs: number;

@@ -17,7 +17,7 @@ import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../protocol/providers.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
-import { createUpstream, type Upstream } from '../../upstream/upstream.ts';
+import { createUpstream, isBelow, type Upstream } from '../../upstream/upstream.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import { type CapturedRequest, classifyRequest } from './catalog-paths.ts';
@@ -282,8 +282,4 @@ function isSameOrigin(one: URL, other: URL): boolean {
 /** The paths of a model's API begin at its root, and those of a tool server at its URL. */
 function prefixOf({ service, paths }: Upstream): string {
   return service === OTHER_SERVICE ? paths.base : paths.root;
-}
-
-function isBelow(path: string, prefix: string): boolean {
-  return `${path}/`.startsWith(`${prefix}/`);
 }

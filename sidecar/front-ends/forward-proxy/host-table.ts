@@ -9,7 +9,7 @@ import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
 import type { HeldKeys } from '../../upstream/held-keys.ts';
-import { createUpstream, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
+import { createUpstream, isBelow, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import { unknownRoute } from '../http/http-denials.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
@@ -81,8 +81,7 @@ export class ProxiedHost {
   findNamed(path: string): { name: string; upstream: Upstream; rest: string } | undefined {
     for (const [address, upstream] of this.#named) {
       const { base } = upstream.paths;
-      const isBelow = upstream.origin === this.#destination.url.origin && `${path}/`.startsWith(`${base}/`);
-      if (isBelow)
+      if (upstream.origin === this.#destination.url.origin && isBelow(path, base))
         return {
           name: providerOf(this.#providers, address)?.name ?? address,
           upstream,
