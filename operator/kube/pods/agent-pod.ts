@@ -1,9 +1,10 @@
 // The fields of a pod that decide whether policies are enforced in it.
 
-import { listOf, mapOf } from '../../../core/common/plain-value.ts';
+import type { V1Pod } from '@kubernetes/client-node';
 import type { Selectable } from '../../../core/policy/plan.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
+import type { Container, Json, Pod } from '../../inject/pod.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
@@ -34,42 +35,36 @@ export type AgentPod = {
 };
 
 /** Reads a pod in any phase. */
-export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
-  const { namespace, name, uid, labels, annotations, deletionTimestamp } = mapOf(metadata);
-  const { phase, initContainerStatuses } = mapOf(status);
-  const container = listOf(mapOf(spec).initContainers)
-    .map(mapOf)
-    .find((each) => each.name === SIDECAR);
+export function readAgentPod(resource: Resource): AgentPod {
+  const pod = resource as Partial<Pod> & Json<Pick<V1Pod, 'status'>>; // The API server validates pods.
+  const { namespace, name, uid, labels, annotations, deletionTimestamp } = pod.metadata ?? {};
+  const { phase, initContainerStatuses } = pod.status ?? {};
+  const container = pod.spec?.initContainers?.find((each) => each.name === SIDECAR);
   const isInjected = container !== undefined;
-  const sidecar = listOf(initContainerStatuses)
-    .map(mapOf)
-    .find((each) => each.name === SIDECAR);
+  const sidecar = initContainerStatuses?.find((each) => each.name === SIDECAR);
   const hasEnded = phase === 'Succeeded' || phase === 'Failed';
-  const hasStarted = isInjected
-    ? mapOf(sidecar?.state).running !== undefined && !hasEnded
-    : phase === 'Running';
-  const ungoverned = mapOf(annotations)[UNGOVERNED];
+  const hasStarted = isInjected ? sidecar?.state?.running !== undefined && !hasEnded : phase === 'Running';
   return {
     namespace: String(namespace),
     name: String(name),
     uid: String(uid),
-    labels: mapOf(labels) as LabelSet, // The API server takes only strings.
+    labels: labels ?? {},
     isInjected,
     ...(isInjected
       ? { injectedLabels: readInjectedLabels(container, String(namespace)) }
-      : { role: readPodRole({ metadata, spec }) }),
+      : { role: readPodRole(pod) }),
     isRunning: hasStarted && (!isInjected || deletionTimestamp === undefined),
     hasEnded,
-    workload: readWorkload({ metadata, spec }),
-    ungoverned: typeof ungoverned === 'string' ? ungoverned : undefined,
+    workload: readWorkload(pod),
+    ungoverned: annotations?.[UNGOVERNED],
   };
 }
 
 /** Reads the variables that injection has given to the sidecar's container. */
-function readInjectedLabels({ env }: Resource, namespace: string): Selectable {
+function readInjectedLabels({ env }: Container, namespace: string): Selectable {
   const read = (variable: string): LabelSet => {
-    const { value = '' } = mapOf(listOf(env).findLast((each) => mapOf(each).name === variable));
-    const pairs = String(value).matchAll(/([^,=]+)=([^,]*)/g);
+    const value = env?.findLast(({ name }) => name === variable)?.value ?? '';
+    const pairs = value.matchAll(/([^,=]+)=([^,]*)/g);
     return Object.fromEntries(Array.from(pairs, ([, key, text]) => [key, text]));
   };
   return {
@@ -78,12 +73,8 @@ function readInjectedLabels({ env }: Resource, namespace: string): Selectable {
   };
 }
 
-export function byNamespace<Pod extends AgentPod>(pods: Iterable<Pod>): ReadonlyMap<string, readonly Pod[]> {
-  const groups = new Map<string, Pod[]>();
-  for (const pod of pods) {
-    const group = groups.get(pod.namespace);
-    if (group === undefined) groups.set(pod.namespace, [pod]);
-    else group.push(pod);
-  }
-  return groups;
+export function byNamespace<Item extends AgentPod>(
+  pods: Iterable<Item>,
+): ReadonlyMap<string, readonly Item[]> {
+  return Map.groupBy(pods, ({ namespace }) => namespace);
 }

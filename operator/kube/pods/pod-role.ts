@@ -1,10 +1,9 @@
 // Classifies a pod by whether it needs a sidecar.
 
-import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { isProviderVariable } from '../../../core/providers/names.ts';
+import type { Container, Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
-import type { Resource } from '../api/resource.ts';
 
 /**
  * - `system`: the pod can never get a sidecar, or is part of Flyball.
@@ -30,22 +29,21 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
 ]);
 
 /** The ports of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, for images with other names. */
-const DATABASE_PORTS: ReadonlySet<unknown> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
+const DATABASE_PORTS: ReadonlySet<number> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
 
 /** Reads a pod as the API server has it. */
-export function readPodRole({ metadata, spec }: Resource): PodRole {
-  const { namespace, labels, annotations } = mapOf(metadata);
-  if (namespace === 'kube-system' || 'kubernetes.io/config.mirror' in mapOf(annotations)) return 'system';
-  // The API server takes only strings.
-  const wish = readWish(mapOf(labels) as LabelSet, mapOf(annotations) as LabelSet);
+export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {
+  const labels = metadata?.labels ?? {};
+  const annotations = metadata?.annotations ?? {};
+  if (metadata?.namespace === 'kube-system' || 'kubernetes.io/config.mirror' in annotations) return 'system';
+  const wish = readWish(labels, annotations);
   if (wish === 'opted-in') return wish;
-  const containers = listOf(mapOf(spec).containers).map(mapOf);
-  const variables = containers.flatMap(({ env }) => listOf(env).map(mapOf));
-  if (variables.some(({ name }) => isProviderVariable(String(name))))
+  const containers = spec?.containers ?? [];
+  if (containers.some(({ env }) => env?.some(({ name }) => isProviderVariable(name))))
     return wish === undefined ? 'agent' : 'opted-out-agent';
-  if (isDatabase(containers[0] ?? {})) return 'database';
+  if (isDatabase(containers[0])) return 'database';
   if (wish === undefined) return 'unknown';
-  return mapOf(labels)['app.kubernetes.io/name'] === 'flyball' ? 'system' : wish;
+  return labels['app.kubernetes.io/name'] === 'flyball' ? 'system' : wish;
 }
 
 /** An invalid value does not opt the pod out. */
@@ -59,9 +57,7 @@ function readWish(labels: LabelSet, annotations: LabelSet): 'opted-in' | 'opted-
   return saysNo ? 'opted-out' : 'opted-in';
 }
 
-function isDatabase({ image, ports }: Resource): boolean {
+function isDatabase({ image, ports }: Partial<Container> = {}): boolean {
   const [name = ''] = String(image).split('/').at(-1)?.split(/[:@]/) ?? [];
-  return (
-    DATABASE_IMAGES.has(name) || listOf(ports).some((port) => DATABASE_PORTS.has(mapOf(port).containerPort))
-  );
+  return DATABASE_IMAGES.has(name) || (ports ?? []).some((port) => DATABASE_PORTS.has(port.containerPort));
 }

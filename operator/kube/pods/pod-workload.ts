@@ -5,17 +5,15 @@ import { namedVariables } from '../../inject/own-variables.ts';
 import type { Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
-import type { Resource } from '../api/resource.ts';
 import { readPodRole } from './pod-role.ts';
 
 /** `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
 export type PodWorkload = { readonly agent: string; readonly owner: string; readonly alias?: string };
 
 /** Undefined unless the pod has a sidecar, asks for one, or has a variable of a model provider. */
-export function readWorkload(resource: Resource): PodWorkload | undefined {
-  const pod = resource as Partial<Pod>; // The API server checks pods.
+export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
   const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
-  if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(resource)))
+  if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(pod)))
     return undefined;
   // A sidecar keeps the name that it was given, under whichever naming.
   const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
