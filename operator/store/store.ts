@@ -1,5 +1,5 @@
-// The interface to etcd that the control plane needs. etcd-store.ts is the real store; memory-store.ts is for tests and
-// for a control plane without persistence. Both pass test/operator/store/store-contract.ts.
+// The interface to etcd that the control plane needs. etcd-store.ts is the real store; tests also have one in
+// memory. Both pass test/operator/store/store-contract.ts.
 
 /** One key as it is stored. Revisions are those of the whole store, ascending. */
 export type StoreEntry = {

@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { readPolicies } from '../../lib/wire/policies-message.ts';
-import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { ControlWorld } from './control-world.ts';
 import { ControlClient } from './sidecars/control-client.ts';
+import { createMemoryStore } from './store/memory-store.ts';
 
 let world: ControlWorld;
 let clients: ControlClient[];

@@ -8,10 +8,10 @@ import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-ac
 import type { LabelSource } from '../../operator/sidecars/label-push.ts';
 import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
 import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
-import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
+import { createMemoryStore, MemoryKeys } from './store/memory-store.ts';
 
 /** A replica with the directory that a test may change. */
 export type WorldReplica = RunningReplica & {

@@ -5,13 +5,13 @@ import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { memberKey } from '../../operator/membership/cluster-layout.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
-import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { ControlWorld, type WorldReplica } from './control-world.ts';
 import { AskingSidecar } from './sidecars/asking-sidecar.ts';
+import { createMemoryStore } from './store/memory-store.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 /** So slow that its usage persists across owners. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { MAX_RECORDS, pruneHistories } from '../../operator/control-replica.ts';
-import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
+import { createMemoryStore, MemoryKeys } from './store/memory-store.ts';
 
 it.each(['approvals/answers', 'budgets/acts'])('of %s the newest are kept', async (name) => {
   const keys = new MemoryKeys();

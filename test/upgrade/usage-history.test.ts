@@ -10,8 +10,8 @@ import { openHistory } from '../../lib/history/sqlite-history.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { UsageIntake } from '../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../operator/history/stored-history.ts';
-import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { EVER, sumOf } from '../lib/history/sums.ts';
+import { createMemoryStore } from '../operator/store/memory-store.ts';
 import { temporaryFolder } from '../temporary-folder.ts';
 
 const released = (name: string): URL => new URL(`released/c1a7f773/${name}`, import.meta.url);

@@ -8,11 +8,11 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/steps/approvals/world.ts';
 import { until } from '../../sidecar/until.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const BIG = { amount: 500, to: 'secret-ann' };
 const QUESTION = {

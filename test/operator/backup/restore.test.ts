@@ -21,9 +21,9 @@ import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 
 const DAY_MS = 24 * HOUR_MS;
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });

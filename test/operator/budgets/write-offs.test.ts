@@ -11,9 +11,9 @@ import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
 import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';
 import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const clock = createFakeClock();
 const PERIOD_END_MS = clock.wallMs() + 1_000;

@@ -9,10 +9,10 @@ import { readUsage } from '../../../lib/wire/usage-message.ts';
 import { foldJournal, type PieceRooms, ROOMS } from '../../../operator/history/journal-fold.ts';
 import { UsageIntake } from '../../../operator/history/replica-history.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { UsageOutbox } from '../../../sidecar/control/usage-reporter.ts';
 import { randomFrom } from '../../core/workloads.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 import { EVER, grouped, START_MS, sorted, sumOf } from './sample-sums.ts';
 
 const STEPS = 400;

@@ -15,8 +15,8 @@ import {
   toKeptMarks,
 } from '../../../operator/history/report-marks.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 import { EVER, START_MS, sorted, sumOf } from './sample-sums.ts';
 
 let store: Store;

@@ -3,9 +3,9 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { INSTALLATION_KEY, memberKey } from '../../../operator/membership/cluster-layout.ts';
 import { InstallationStore } from '../../../operator/membership/installation-store.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { SILENT } from '../../silent-log.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const KEY = `${KEY_PREFIX}a`;
 

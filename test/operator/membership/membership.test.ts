@@ -9,10 +9,10 @@ import {
   type ReplicaClaim,
 } from '../../../operator/membership/cluster-layout.ts';
 import { Membership } from '../../../operator/membership/membership.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 type Replica = {
   readonly membership: Membership;

@@ -6,7 +6,6 @@ import { PriceList } from '../../../core/prices/list/price-list.ts';
 import { fetchIfDue } from '../../../lib/prices/daily-prices.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { createFolder } from '../../folder.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';
@@ -15,6 +14,7 @@ import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
 import { ControlWorld } from '../control-world.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 
 const HOUR_MS = 3_600_000;
 

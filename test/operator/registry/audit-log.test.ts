@@ -6,8 +6,8 @@ import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-l
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { readEntry } from '../../../operator/registry/registry-layout.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 import { documentOf } from './sample-documents.ts';
 
 /** The record after these sets were active, one after the other. A set: limits by policy. */

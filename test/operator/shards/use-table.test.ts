@@ -4,8 +4,8 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { claimKey } from '../../../operator/membership/cluster-layout.ts';
 import { UseTable } from '../../../operator/shards/use-table.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const SHARD = 7;
 

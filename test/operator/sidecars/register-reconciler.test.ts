@@ -9,11 +9,11 @@ import {
 } from '../../../operator/sidecars/register-layout.ts';
 import { RegisterReconciler } from '../../../operator/sidecars/register-reconciler.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 import { sidecarOf } from './sample-sidecar.ts';
 
 const HOUR_MS = 3_600_000;

@@ -10,11 +10,11 @@ import {
   sweepRegisters,
 } from '../../../operator/sidecars/register-layout.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 import { sidecarOf } from './sample-sidecar.ts';
 
 let keys: MemoryKeys;

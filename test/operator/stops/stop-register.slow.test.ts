@@ -8,7 +8,6 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { ControlStops } from '../../../sidecar/control/control-stops.ts';
 import { actionOf } from '../../core/stops/actions.ts';
@@ -19,6 +18,7 @@ import { createState } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const POLICY = policyOf([
   '{name: calls, per: [pod], unit: Requests, rates: [{limit: 1M, window: 1s}]}',

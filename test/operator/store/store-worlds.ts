@@ -3,9 +3,9 @@
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
-import { createMemoryStore, MemoryKeys } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { startEtcd } from './etcd.ts';
+import { createMemoryStore, MemoryKeys } from './memory-store.ts';
 
 /** Keys that several stores can be opened on. */
 export type StoreWorld = {

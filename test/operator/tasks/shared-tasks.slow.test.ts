@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { putTask, TASKS_PREFIX, toTaskEntry } from '../../../operator/tasks/task-layout.ts';
 import { sampleTask } from '../../core/tasks/sample-task.ts';
@@ -10,6 +9,7 @@ import { startRecorder, startTaskSidecar, startWorld, taskPolicy } from '../../s
 import { until } from '../../sidecar/until.ts';
 import { ControlWorld } from '../control-world.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
 
 const KEY = { 'idempotency-key': 'k' };
 

@@ -3,8 +3,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { HELD_SHARES_PREFIX } from '../../../operator/shards/held-shares-table.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { until } from '../until.ts';

@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import { LEASE_MS } from '../../../core/tasks/task.ts';
 import { MAX_SHARED_BODY_BYTES, NAMESPACE_BOUNDS, type TaskStore } from '../../../core/tasks/task-store.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { SharedTasks } from '../../../operator/tasks/shared-tasks.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
 
 const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<void> }> = {
   SQLite: (clock) => new SqliteTaskStore(undefined, clock),

@@ -6,9 +6,9 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { CHANGED_BY, readChangedBy, toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
 import { Deletions } from '../../../../operator/kube/policies/deletions.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { createMemoryStore } from '../../store/memory-store.ts';
 
 let clock: FakeClock;
 let deletions: Deletions;

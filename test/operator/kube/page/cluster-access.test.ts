@@ -16,8 +16,8 @@ import {
 } from '../../../../operator/kube/page/link-request.ts';
 import { checkRights } from '../../../../operator/kube/rights.ts';
 import type { ReplicaPage } from '../../../../operator/page/replica-page.ts';
-import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';
+import { createMemoryStore } from '../../store/memory-store.ts';
 
 const HOUR_MS = 3_600_000;
 const PUBLIC = new URL('https://flyball.example.com');

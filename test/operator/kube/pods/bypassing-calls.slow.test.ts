@@ -8,11 +8,11 @@ import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import { newestTraffic } from '../../../../operator/kube/pods/bypassing-calls.ts';
 import { toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts';
-import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import { createFolder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
+import { createMemoryStore } from '../../store/memory-store.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);

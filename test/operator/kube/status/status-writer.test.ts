@@ -9,11 +9,11 @@ import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts'
 import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
-import { createMemoryStore } from '../../../../operator/store/memory-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';
 import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { createMemoryStore } from '../../store/memory-store.ts';
 import { FakeApi } from '../fake-api.ts';
 import { ownedBut } from '../sample-ownerships.ts';
 import { allow, policyAt } from '../sample-policies.ts';

@@ -1,9 +1,9 @@
-// An in-memory store, for tests and for a control plane without persistence.
+// An in-memory store, for tests.
 
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../lib/runtime/clock.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
-import { onceATurn } from '../once-per-tick.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
+import { onceATurn } from '../../../operator/once-per-tick.ts';
 import {
   MAX_WRITE_BYTES,
   MAX_WRITE_CHANGES,
@@ -13,7 +13,7 @@ import {
   type StoreEntry,
   type WriteCondition,
   type Written,
-} from './store.ts';
+} from '../../../operator/store/store.ts';
 
 /** A store on these keys; several stores on the same keys are like several clients of one etcd. */
 export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store {
