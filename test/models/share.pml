@@ -18,9 +18,10 @@
  * Left out: the sizes of allowances and shares, and which calls wait, which do not affect safety; and budgets, whose
  * allowances refill nothing. With ASKS 0, a sidecar never holds more than its allowance could save up. A grant beyond
  * that, if it is in transit when the owner dies, may be spent on top of the limit, once for each sidecar.
+ * test/core/lease/faults.slow.test.ts asserts that bound.
  *
- * Different in the code: this model withholds what a disconnected sidecar returns (SILENT_GIVES_BACK). bucket-shares.ts
- * takes it back at once, as far as it fits beside what is set aside for that sidecar. Only simulations check that.
+ * A disconnected sidecar keeps its share and its refill in one bucket, so the owner keeps room only for the larger of
+ * the two. The other is the `overlap`. Of the units that come back from that sidecar, only what exceeds it is free.
  */
 
 /* Faults: `-DFAULT=NAME` enables one, and spin must find what it breaks. */
@@ -32,7 +33,7 @@
 #define GROWN_UNHEARD 3     /* a new owner raises an allowance before all sidecars that may use theirs have reported */
 #define FROM_REPORT 4       /* a new owner counts the time of a sidecar from its report, not from the hello before */
 #define LENT_TO_SILENT 5    /* an owner leases to a sidecar that may be using its allowance */
-#define SILENT_GIVES_BACK 6 /* units that such a sidecar returned go to others, though it may have refilled them */
+#define SILENT_GIVES_BACK 6 /* all units that come back from such a sidecar go to others, though it may have refilled them */
 #define SESSION_GOES_ON 7   /* a sidecar that has used its allowance still accepts earlier answers */
 
 /* Bounds of the model. `make verify` also searches larger ones. */
@@ -53,6 +54,7 @@
 #define EARLY (FAULT == NO_MARGIN -> GOOD : GOOD - 1)
 
 #define MOST(a, b) ((a) > (b) -> (a) : (b))
+#define LEAST(a, b) ((a) < (b) -> (a) : (b))
 #define MINUS(a, b) ((a) > (b) -> (a) - (b) : 0)
 
 /*
@@ -84,9 +86,10 @@ byte lent, goneSeen, backSeen;
 /* Answers by number: from `acked` to `last` the sidecar may have any. */
 byte acked, last;
 byte sentPart[ANSWERS + 1], left[ANSWERS + 1]; /* ticks until it may use that allowance */
+byte overlap;
 byte unheard; /* allowances of sidecars that have not reported to this owner */
 
-byte i, most; /* 0 between steps */
+byte i, most, back; /* 0 between steps */
 bit isSilent;
 
 /* The largest allowance that the sidecar may have, and whether it may be using it. */
@@ -232,8 +235,18 @@ inline clear() {
   last = 0
 }
 
-/* The first report of a sidecar, or of one that has used its allowance. */
+/* Units come back. Those that the sidecar refilled itself are charged by the same report, so they add nothing. */
+inline credit() {
+  count();
+  free = free + MINUS((isSilent -> LEAST(back, LENT_NOW) : back), (FAULT == SILENT_GIVES_BACK -> 0 : overlap));
+  back = 0;
+  counted()
+}
+
+/* The first report of a sidecar, or of one that has used its allowance. Leases that it has not received are void. */
 inline meet(at) {
+  back = (isKnown -> SINCE(reportBack[at], backSeen) + SINCE(lent, reportLent[at]) : 0);
+  credit();
   clear();
   lent = reportLent[at];
   sentPart[0] = reportPart[at];
@@ -251,9 +264,8 @@ inline acknowledge(at) {
     acked++
   :: else -> break
   od;
-  count();
-  free = free + (isSilent && FAULT != SILENT_GIVES_BACK -> 0 : SINCE(reportBack[at], backSeen));
-  counted()
+  back = SINCE(reportBack[at], backSeen);
+  credit()
 }
 
 inline take(at) {
@@ -266,6 +278,9 @@ inline take(at) {
     fi;
     backSeen = reportBack[at];
     goneSeen = reportGone[at];
+    count();
+    overlap = (isSilent -> MOST(overlap, LEAST(most, LENT_NOW)) : 0);
+    counted();
     erase(at);
     if
     :: latest == at -> erase(1 - at)
@@ -336,6 +351,7 @@ inline takeOver() {
     counted();
     clear();
     free = 0;
+    overlap = 0;
     isKnown = 0;
     othersKnown = 0;
     lent = 0;
@@ -404,7 +420,8 @@ active proctype Time() {
       PASS(keptGood);
       others = (keptGood == 0 -> MOST(others, kept) : others);
       count();
-      free = MINUS(LIMIT, (isSilent -> most : 0) + unheard + LENT_NOW);
+      overlap = (isSilent -> LEAST(most, LENT_NOW) : 0);
+      free = MINUS(LIMIT, (isSilent -> most : 0) + unheard + LENT_NOW - overlap);
       counted();
       printf("a tick: the sidecar holds %d, others %d, the owner %d\n", HOLDS, others, free)
     }

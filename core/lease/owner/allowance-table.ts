@@ -1,7 +1,7 @@
 // Divides one half of a rate into fallback allowances, and tracks which sidecars may be using theirs.
 //
-//   sum of all allowances + those of missing sidecars ≤ 1/2
-//   inUse = sum of the allowances of disconnected sidecars
+//   each sidecar's real allowance ≤ its allowance here, and all real allowances together ≤ 1/2
+//   inUse = the sum of the allowances of disconnected sidecars
 //
 // The owner cannot know which of its unacknowledged answers a sidecar has applied, so it assumes the worst of them. The
 // sidecar has the largest allowance in any of them, and it is disconnected as soon as the first is about to expire.

@@ -33,7 +33,8 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { mostLeasedUnits, toHourlyUse } from './share-size.ts';
+import { Overlap } from './overlap.ts';
+import { mostHeld, toHourlyUse } from './share-size.ts';
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
@@ -285,8 +286,7 @@ export class BucketShares implements BucketStatus {
     const allowance = this.#missingAllowance;
     const sinceMs = this.limitShares.missingSinceMs(nowMs);
     const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
-    const missingHeldAt = (atMs: number): number =>
-      Math.floor(allowance * mostLeasedUnits(this.#limit, atMs - sinceMs));
+    const missingHeldAt = (atMs: number): number => mostHeld(this.#limit, allowance, atMs - sinceMs);
     this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
       leased: this.#leased - this.#overlapOfAll(nowMs),
@@ -298,27 +298,38 @@ export class BucketShares implements BucketStatus {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /** The overlap of all disconnected sidecars. Assuming none is safe, and cheaper if there are many. */
+  /** The sum of the overlaps of disconnected sidecars: see overlap.ts. Assuming none is safe, and cheaper for many. */
   #overlapOfAll(nowMs: number): number {
     const { disconnectedIds } = this.allowances;
     if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars) return 0;
     let units = 0;
-    // Allowances and accounts are added and removed together.
+    // Allowances are removed with their accounts.
     for (const id of disconnectedIds.keys())
-      units += this.#overlapOf(this.#accounts.get(id) as ShareAccount, nowMs);
+      units += this.#updateOverlap(this.#accounts.get(id) as ShareAccount, nowMs);
     return Math.floor(units);
   }
 
-  /**
-   * By how much `leased` plus `refilled` overstates what a disconnected sidecar can have. It keeps both in one bucket of
-   * allowance × burst, which stops refilling when it is full. It also drops the frozen units of a rate.
-   */
-  #overlapOf({ id, leased, frozen }: ShareAccount, nowMs: number): number {
+  #updateOverlap(account: ShareAccount, nowMs: number): number {
+    const { id, leased, frozen, report } = account;
     const inUse = [this.allowances.inUseOf(id) ?? [], this.limitShares.allowances.inUseOf(id) ?? []].flat();
     const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
-    const dropped = this.#limit.isBudget ? 0 : Math.min(leased, frozen);
-    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (leased - dropped));
-    return dropped + Math.max(0, refilled - roomAtSidecar);
+    // Only a session with an answer expires. In one without, a late lease would add to the sidecar's full bucket.
+    const held = report.acked > 0 ? leased : Math.max(0, report.level);
+    // A sidecar drops the frozen units of a rate when it starts to refill.
+    const dropped = this.#limit.isBudget ? 0 : Math.min(held, frozen);
+    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (held - dropped));
+    const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
+    account.overlap ??= new Overlap();
+    account.overlap.update(overlap, refilled);
+    return overlap;
+  }
+
+  /** Charges the units that a report frees although the owner's bucket has refilled them already. */
+  #chargeOverlap(account: ShareAccount, returned: number, refilled: number): void {
+    const { id, overlap } = account;
+    if (overlap === undefined) return;
+    if (!this.isDisconnected(id)) account.overlap = undefined;
+    this.free.charge(this.isDisconnected(id) ? overlap.settle(returned) : overlap.end(returned, refilled));
   }
 
   /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
@@ -333,6 +344,7 @@ export class BucketShares implements BucketStatus {
       leasedTotal: report.leasedTotal,
       leased: 0,
       frozen: 0,
+      overlap: undefined,
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
@@ -363,6 +375,7 @@ export class BucketShares implements BucketStatus {
     // In this order: an acknowledgement ends the disconnection, and `#updateFree` then releases what was set aside.
     this.#chargeRefilled(account, report, nowMs);
     this.allowances.report(id, report, nowMs, nowMs);
+    this.#chargeOverlap(account, returned, report.refilled - before.refilled);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
     this.granter.countUse(id, spent, nowMs);
     account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);

@@ -13,6 +13,7 @@ import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
 import type { HourlyUse } from './hourly-use.ts';
 import type { LimitShares } from './limit-shares.ts';
+import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
@@ -46,6 +47,8 @@ export type ShareAccount = {
   leased: number;
   /** By how much the burst has fallen since that report. The sidecar has frozen as much of its share. */
   frozen: number;
+  /** Set while the sidecar is disconnected. */
+  overlap: Overlap | undefined;
   /** Goes into the sidecar's next answer. */
   denied: typeof NOT_DENIED;
 };

@@ -1,10 +1,10 @@
 // The owner's state for all buckets of one shared limit: the equal allowances, and what missing sidecars may have. A
 // sidecar is missing if an earlier owner knew it and it has not reported to this one.
 //
-//   equal allowances of the sidecars that have reported + missingEqual ≤ 1/2
+//   the equal allowances of missing sidecars ≤ missingEqual = 1/2 - those that others have reported from earlier owners
 //
-// The earlier owner kept the same bound. So missing sidecars have at most the rest of that half, and no allowance of
-// theirs is given to another sidecar. A sidecar without an equal allowance never gets one by use. So once the whole half
+// That holds because the earlier owner kept all equal allowances within 1/2. This one does too: it gives no part of
+// `missingEqual` to another sidecar. A sidecar without an equal allowance never gets one by use. So once the whole half
 // is reported, no missing sidecar has any allowance.
 //
 // Example: A, B, C and D had 1/8 each, and D is disconnected when the owner changes.
@@ -41,11 +41,11 @@ export class LimitShares {
   readonly owner: OwnerContext;
   /** The equal allowances. A budget has none. */
   readonly allowances: AllowanceTable;
+  /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
+  missingFraction: number;
   readonly #members = new Map<string, Member>();
   #rule: LimitRule;
   #limit: SharedLimit;
-  /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
-  #missingFraction: number;
   /** The sum of the equal allowances that sidecars have reported from earlier owners. */
   #inherited = 0;
   /** The sum of the equal allowances of dead sidecars, which may restart and report them again. */
@@ -65,7 +65,7 @@ export class LimitShares {
     this.allowances = new AllowanceTable(owner.tuning.shares.maxUnacknowledged);
     this.#rule = rule;
     this.#limit = toWidestLimit(rule);
-    this.#missingFraction = hasMissing && !this.#limit.isBudget ? 1 : 0;
+    this.missingFraction = hasMissing && !this.#limit.isBudget ? 1 : 0;
     this.#outageSinceMs = owner.takeover.startedAtMs - LONGEST_OUTAGE_MS;
   }
 
@@ -101,14 +101,14 @@ export class LimitShares {
 
   /** The largest sum of equal allowances that missing sidecars can have. */
   get missingEqual(): number {
-    if (this.#missingFraction === 0 || this.#inherited === 0) return HALF_OF_RATE * this.#missingFraction;
+    if (this.missingFraction === 0 || this.#inherited === 0) return HALF_OF_RATE * this.missingFraction;
     return this.#inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - this.#inherited : 0;
   }
 
   /** The same for the allowances by use of one bucket, of which other sidecars have `reported` this much. */
   missingByUse(reported: number): number {
     if (this.missingEqual === 0) return 0;
-    const most = this.#inherited === 0 ? HALF_OF_RATE * this.#missingFraction : HALF_OF_RATE;
+    const most = this.#inherited === 0 ? HALF_OF_RATE * this.missingFraction : HALF_OF_RATE;
     return Math.max(0, Math.min(HALF_OF_RATE - reported, most));
   }
 
@@ -117,7 +117,7 @@ export class LimitShares {
    * empty accounts for everything before that.
    */
   missingSinceMs(nowMs: number): number {
-    return this.#missingFraction === 0
+    return this.missingFraction === 0
       ? nowMs
       : Math.min(nowMs, Math.max(this.#outageSinceMs, this.emptyAtMs));
   }
@@ -199,8 +199,8 @@ export class LimitShares {
 
   /** Lowers the fraction of the limit that is assumed for missing sidecars. See `Takeover.missingFraction`. */
   lowerMissingFraction(fraction: number): void {
-    this.#isChanged ||= fraction < this.#missingFraction;
-    this.#missingFraction = Math.min(this.#missingFraction, fraction);
+    this.#isChanged ||= fraction < this.missingFraction;
+    this.missingFraction = Math.min(this.missingFraction, fraction);
   }
 
   /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
@@ -208,7 +208,7 @@ export class LimitShares {
     // Without this condition, a restart of all processes would be charged a day's refill.
     const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
     const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
-    this.#missingFraction = 0;
+    this.missingFraction = 0;
     this.#isChanged = true;
     return units;
   }

@@ -3,6 +3,7 @@
 import {
   LEASED_FRACTION,
   LEASED_REFILL_MS,
+  ROUNDING,
   SLACK,
   SMALL_LEASED_FRACTION,
   UNREPORTED_FRACTION,
@@ -27,9 +28,17 @@ export function leasable(limit: SharedLimit, left: number): number {
   return Math.min(small, Math.max(limit.burst * UNREPORTED_FRACTION, refilledIn(limit, LEASED_REFILL_MS)));
 }
 
-/** The most leased units that all sidecars can hold, beside what they refilled while disconnected for this long. */
-export function mostLeasedUnits(limit: SharedLimit, disconnectedMs: number): number {
-  return Math.min(limit.burst - refilledIn(limit, disconnectedMs), SLACK * leasable(limit, limit.burst));
+/**
+ * The most units that sidecars with this `allowance` can hold, beside the whole units that they refilled while
+ * disconnected for this long. Under a fast rate they may have filled their buckets before that time.
+ */
+export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
+  const refilled = refilledIn(limit, disconnectedMs);
+  const most = limit.isSlow
+    ? Math.min(limit.burst, refilled + SLACK * leasable(limit, limit.burst))
+    : limit.burst;
+  // Rounded together: two fractions that are dropped separately can add up to a unit.
+  return Math.floor(allowance * most + ROUNDING) - Math.floor(allowance * refilled);
 }
 
 /** The usage that a sidecar's first report shows: an earlier owner has sized its share by an hour of it. */

@@ -41,12 +41,12 @@ export class ShareHolder {
   /** The shares of concurrency limits. */
   readonly slots: SlotHolder;
   readonly tuning: SidecarTuning;
+  /** The allowances that are reported: those of rates. */
+  equalAllowances: readonly EqualAllowance[] = [];
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** By rule. */
   #limits = new Map<string, EqualAllowance>();
-  /** The allowances that are reported: those of rates. */
-  #equalAllowances: readonly EqualAllowance[] = [];
   /** By number. All of them fit one report. */
   readonly #shares = new Map<number, Share>();
   /** Shares that do not fit a report, opened while the owner was unavailable. Each is reported only when it closes. */
@@ -174,7 +174,7 @@ export class ShareHolder {
     if (this.#save === undefined || nowMs < this.#savedMs + this.tuning.saveMs) return;
     this.#savedMs = nowMs;
     const maySave =
-      this.#equalAllowances.some((equal) => equal.maySave) ||
+      this.equalAllowances.some((equal) => equal.maySave) ||
       [...this.#shares.values()].some((share) => share.maySave(nowMs));
     if (maySave || this.#mustSave(nowMs)) this.#write(nowMs);
   }
@@ -184,7 +184,7 @@ export class ShareHolder {
     const shares: ShareReport[] = [];
     for (const share of this.#shares.values())
       if (share.isDue(true, nowMs)) shares.push(share.report(!this.#isInDoubt, nowMs));
-    const due = this.#isOn ? this.#equalAllowances.filter(({ fallback }) => fallback.isDue(true, nowMs)) : [];
+    const due = this.#isOn ? this.equalAllowances.filter(({ fallback }) => fallback.isDue(true, nowMs)) : [];
     const slotShares = this.slots.takeReports(nowMs);
     const reports = {
       ...(slotShares.length > 0 && { slotShares }),
@@ -206,8 +206,7 @@ export class ShareHolder {
       if (equal?.take(answer, nowMs)) this.#reconnect(equal, nowMs);
     }
     for (const { bucket } of shares) this.#forget(this.#shares.get(bucket), nowMs);
-    for (const equal of this.#equalAllowances)
-      if (equal.isSettling && this.#isSettled(equal)) equal.settled();
+    for (const equal of this.equalAllowances) if (equal.isSettling && this.#isSettled(equal)) equal.settled();
     this.#checkDue(nowMs);
   }
 
@@ -218,7 +217,7 @@ export class ShareHolder {
 
   /** Switches to a new owner or session, which knows none of these shares. */
   adopt(): void {
-    for (const { fallback } of this.#equalAllowances) fallback.beginSession();
+    for (const { fallback } of this.equalAllowances) fallback.beginSession();
     for (const share of this.#shares.values()) share.adopt();
   }
 
@@ -262,10 +261,10 @@ export class ShareHolder {
   }
 
   #setLimits(limits: readonly EqualAllowance[]): void {
-    this.#isStale ||= this.#equalAllowances.some((equal) => !limits.includes(equal));
+    this.#isStale ||= this.equalAllowances.some((equal) => !limits.includes(equal));
     this.#limits = new Map(limits.map((equal) => [equal.rule.id, equal]));
     let length = 0;
-    this.#equalAllowances = limits
+    this.equalAllowances = limits
       .filter(({ limit }) => !limit.isBudget)
       .filter(({ rule }, at) => {
         length += rule.id.length;
@@ -275,7 +274,7 @@ export class ShareHolder {
 
   #checkDue(nowMs: number): void {
     if (!this.#isOn) return;
-    for (const { fallback } of this.#equalAllowances) {
+    for (const { fallback } of this.equalAllowances) {
       fallback.expire(nowMs);
       if (fallback.isDue(false, nowMs)) this.#isReportDue = true;
     }
@@ -352,14 +351,14 @@ export class ShareHolder {
   }
 
   #mustSave(nowMs: number): boolean {
-    if (this.#isStale || this.#equalAllowances.some((equal) => equal.mustSave)) return true;
+    if (this.#isStale || this.equalAllowances.some((equal) => equal.mustSave)) return true;
     return [...this.#shares.values()].some((share) => share.mustSave(nowMs));
   }
 
   #write(nowMs: number): void {
     this.#isStale = false;
     this.#save?.({
-      equalParts: this.#equalAllowances.flatMap((equal) => equal.save() ?? []),
+      equalParts: this.equalAllowances.flatMap((equal) => equal.save() ?? []),
       shares: [...this.#shares.values()].flatMap((share) => share.save(nowMs) ?? []),
     });
   }

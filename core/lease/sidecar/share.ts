@@ -84,6 +84,8 @@ export class Share {
   readonly byUse: FallbackAllowance;
   readonly totals = new ShareTotals();
   calledAtMs: number;
+  /** True from the one extra call that `failureMode: Share` allows until the next answer. */
+  hasOwed = false;
   readonly #context: ShareContext;
   /** The rule and its numbers, with the amount of this bucket. */
   #rule: LimitRule;
@@ -99,7 +101,6 @@ export class Share {
   #periodEndMs = 0;
   #typical = 0;
   #largest = 0;
-  #hasOwed = false;
   /** Units of calls that did not fit. Up to this many are returned with their requests, for the owner to grant. */
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
@@ -215,7 +216,7 @@ export class Share {
     this.#answer = answer;
     this.totals.leased = answer.leasedTotal;
     this.#periodEndMs = answer.periodEndMs;
-    this.#hasOwed = false;
+    this.hasOwed = false;
     if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
     this.totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
@@ -420,11 +421,11 @@ export class Share {
   /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
   #owe(units: number, nowMs: number): void {
     const limit = this.#limit;
-    const mayOwe = limit.failureMode === 'Share' && this.equal.isAnswered && this.#isCalm && !this.#hasOwed;
+    const mayOwe = limit.failureMode === 'Share' && this.equal.isAnswered && this.#isCalm && !this.hasOwed;
     const level = this.levelAt(nowMs);
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
     if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
-    this.#hasOwed = true;
+    this.hasOwed = true;
     this.totals.refilled += units - level;
     this.#add(units - level);
   }

@@ -27,14 +27,14 @@ export class SlotHolder {
   holds({ id }: LimitRule): boolean {
     return (
       this.#rules.has(id) &&
-      this.#all.some((share) => share.name.of.rule === id && share.idle + share.running > 0)
+      this.all.some((share) => share.name.of.rule === id && share.idle + share.running > 0)
     );
   }
 
   /** Applies the shard's active limits whose slots can be leased. */
   apply(rules: readonly LimitRule[]): void {
     this.#rules = new Map(rules.map((rule) => [rule.id, rule]));
-    for (const share of this.#all) {
+    for (const share of this.all) {
       const id = share.name.of.rule;
       if (!this.#rules.has(id)) share.recall();
       // Even if it is leased no more: the bucket gets this shape when the share closes.
@@ -90,7 +90,7 @@ export class SlotHolder {
     }
   }
 
-  get #all(): readonly SlotShare[] {
+  get all(): readonly SlotShare[] {
     return [...this.#shares.values()].filter(({ isOver }) => !isOver);
   }
 

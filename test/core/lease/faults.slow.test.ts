@@ -1,7 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
+import { createRate, MINUTE_MS } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
 
 /** Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
@@ -18,4 +20,61 @@ it.each(
     }),
     { numRuns: 12, examples: REGRESSION_SEEDS },
   );
+});
+
+/** Seeds in which more was spendable than the limit had left: a late lease, and the rounding of missing sidecars' units. */
+const AUDITED_SEEDS = [17, 22, 27];
+
+it.each(
+  Object.entries(FAULTY_LIMITS),
+)('%s covers everything that can be spent, at every step of a run without restarts', (_, limit) => {
+  for (const seed of AUDITED_SEEDS)
+    expect(runFaultyWorld(limit, seed, { withoutRestarts: true }).world.auditor.exception).toBeUndefined();
+});
+
+/** Makes so many calls at once, and lets time pass. */
+function burst(world: SharedWorld, at: number, calls: number, ms: number, units = 1): void {
+  for (let call = 0; call < calls; call++) world.call(at, { units });
+  world.run(ms);
+}
+
+it.each([
+  50, 200,
+])('a lost lease of %i units is not spent again after its sidecar has refilled its allowance', (units) => {
+  const rule = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 });
+  const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+  for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
+  world.run(30_000);
+  // The owner tops the share up, but its replies are lost.
+  world.deaf.add(1);
+  burst(world, 1, units, 3_000);
+  world.cutOff(1);
+  world.run(2 * MINUTE_MS);
+  for (const at of [1, 0]) burst(world, at, 600, 1_000);
+  world.heal(1);
+  world.run(2_000);
+  burst(world, 0, 600, 1_500);
+  expect(allowedOf(world.calls).length).toBeGreaterThan(500);
+  expect(excessOf(rule, world.calls)).toBe(0);
+});
+
+// test/models/share.pml leaves this out: there a sidecar holds no more than its allowance can save up.
+it.each([
+  1, 2, 3,
+])('calls that are larger than an allowance exceed a rate by at most one for each sidecar (seed %i)', (seed) => {
+  const [sidecars, units] = [5, 200];
+  const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
+  const world = new SharedWorld({ seed, rule, sidecars });
+  for (let at = 0; at < sidecars; at++) burst(world, at, 2, MINUTE_MS, units / 2);
+  for (let outage = 0; outage < 3; outage++) {
+    world.killOwner();
+    for (let at = 0; at < sidecars; at++) world.call(at, { units });
+    // Long enough for every allowance to refill one such call.
+    world.run(world.choices.between(7, 10) * MINUTE_MS);
+    for (let at = 0; at < sidecars; at++) burst(world, at, 3, 0, units);
+    world.startOwner();
+    for (let at = 0; at < sidecars; at++) burst(world, at, 3, 20_000, units);
+  }
+  expect(excessOf(rule, world.calls)).toBeGreaterThan(0);
+  expect(excessOf(rule, world.calls)).toBeLessThanOrEqual(sidecars * units);
 });

@@ -19,13 +19,19 @@ export const FAULTY_LIMITS = {
   'a budget': createBudget(1_500),
 } as const;
 
-type FaultyOptions = Pick<WorldOptions, 'transcript'> & {
+type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
+  /** No sidecar restarts, so no exception of the guarantees applies, and the auditor checks the whole run. */
+  readonly withoutRestarts?: boolean;
   /** Called before each fault. */
   readonly meddle?: (world: SharedWorld) => void;
 };
 
 /** Runs a rate or budget under random faults, then heals the world. `story` lists the faults. */
-export function runFaultyWorld(limit: LimitRule, seed: number, { meddle, ...options }: FaultyOptions = {}) {
+export function runFaultyWorld(
+  limit: LimitRule,
+  seed: number,
+  { meddle, withoutRestarts, ...options }: FaultyOptions = {},
+) {
   const { between, pick } = createChoices(seed);
   const rule: LimitRule = { ...limit, per: ['user'], failureMode: 'Closed', maxWaitMs: pick([0, 0, 2_000]) };
   const sidecars = pick([2, 3, 5]);
@@ -50,7 +56,7 @@ export function runFaultyWorld(limit: LimitRule, seed: number, { meddle, ...opti
     'all healed': () => habits.map((_, at) => world.heal(at)),
     'owner killed, or back': () => changeOwner(() => world.killOwner()),
     'owner stopped, or back': () => changeOwner(() => world.stopOwner()),
-    restarted: (at) => world.restart(at),
+    restarted: (at) => withoutRestarts || world.restart(at),
     replaced: (at) => {
       // What it has spent of a slow rate and not reported is lost with it: docs/kubernetes/guarantees.md.
       if (limit === FAULTY_LIMITS['a rate whose use is saved'] && (!hasOwner || world.deaf.has(at))) return;
@@ -80,7 +86,7 @@ export function runFaultyWorld(limit: LimitRule, seed: number, { meddle, ...opti
  * The same for a concurrency limit. `deaths` lists when each sidecar was restarted. Calls end before a new owner stops
  * waiting for a sidecar, so no exception of the guarantees applies.
  */
-export function runFaultySlots(seed: number, options: Omit<FaultyOptions, 'meddle'> = {}) {
+export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transcript' | 'tuning'> = {}) {
   const { between, pick } = createChoices(seed);
   const [max, sidecars] = [pick([4, 6, 12, 40]), pick([2, 3])];
   const failureMode = pick(['Share', 'Share', 'Closed'] as const);
@@ -122,7 +128,7 @@ export function runFaultySlots(seed: number, options: Omit<FaultyOptions, 'meddl
 }
 
 /** The same for a budget over four clusters. The hub or the clusters are restored, but not both. */
-export function runFaultyClusters(seed: number, options: Omit<FaultyOptions, 'meddle'> = {}) {
+export function runFaultyClusters(seed: number, options: Pick<WorldOptions, 'transcript' | 'tuning'> = {}) {
   const budget = { limit: 30_000, period: 'Hour', scope: 'AllClusters' };
   const rule = ruleOf({ unit: 'TotalTokens', reserve: 'Strict', rates: undefined, budget });
   const world = new HubWorld({ seed, rule, clusters: 4, startMs: HOUR_MS - 30_000, late: 20, ...options });

@@ -7,8 +7,8 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { Disk } from '../decide/crashing-process.ts';
 import { Agenda } from './agenda.ts';
-import { type DecidedCall, SharedWorld } from './shared-world.ts';
-import type { Transcript } from './transcript.ts';
+import { assertAtMost, assertOwnerEquations } from './owner-equations.ts';
+import { type DecidedCall, SharedWorld, type WorldOptions } from './shared-world.ts';
 
 export type HubOptions = {
   readonly seed: number;
@@ -18,8 +18,7 @@ export type HubOptions = {
   readonly startMs?: number;
   /** Of a thousand draws, so many arrive after their deadline. */
   readonly late?: number;
-  readonly transcript?: Transcript | undefined;
-};
+} & Pick<WorldOptions, 'transcript' | 'tuning'>;
 
 /** Each way between a cluster and the hub. */
 export const LINK_MS = 200;
@@ -46,7 +45,7 @@ export class HubWorld {
   #owners = 0;
 
   constructor(options: HubOptions) {
-    const { seed, rule, clusters, startMs = 0, transcript } = options;
+    const { seed, rule, clusters, startMs = 0, transcript, tuning } = options;
     this.#options = options;
     this.choices = createChoices(seed);
     this.agenda.nowMs = startMs;
@@ -56,7 +55,7 @@ export class HubWorld {
       const cluster = { agenda: this.agenda, serve: (owner: ShardOwner) => this.#draw(at, owner) };
       const owner = this.#newClusterOwner();
       this.clusters.push(
-        new SharedWorld({ seed: 1_000 * seed + at, rule, sidecars: 2, owner, cluster, transcript }),
+        new SharedWorld({ seed: 1_000 * seed + at, rule, sidecars: 2, owner, cluster, transcript, tuning }),
       );
     }
   }
@@ -124,6 +123,7 @@ export class HubWorld {
       saved: this.records,
       expected: new Set<string>(),
       chunks,
+      tuning: this.#options.tuning?.owner(),
     };
     this.#hub = new ShardOwner(start, { nowMs, wallMs: nowMs });
     this.#hub.apply({ revision: 1, rules: [this.#options.rule], tools: [] }, nowMs);
@@ -134,7 +134,32 @@ export class HubWorld {
     return { chunks: { kind: 'cluster', id: `${++this.#owners}` } } as const;
   }
 
-  #draw(at: number, { holder }: ShardOwner): void {
+  /** The hub must assume at least what the cluster has. Until a restored hub has heard from all, it leases nothing. */
+  #audit(cluster: string, { accounts }: ShardOwner): void {
+    if (this.#hub?.ledger?.awaited.length !== 0) return;
+    const atHub = this.#hub.accounts.decider.ownerBuckets.tables.buckets.accounts;
+    for (const chunk of accounts.decider.ownerBuckets.tables.buckets.chunks.values())
+      for (const ofKey of atHub.values()) {
+        const account = ofKey.find((each) => each.cluster === cluster);
+        if (account?.holder !== chunk.holder || account.periodEndMs !== chunk.periodEndMs) continue;
+        assertAtMost(
+          "chunk-ledger.ts: a cluster's leasedTotal ≤ its account's",
+          chunk.leasedTotal,
+          account.leasedTotal,
+        );
+        // A new holder starts from 0, and learns the totals of earlier ones with its first answer.
+        if (chunk.leasedTotal >= account.leasedBefore)
+          assertAtMost(
+            "chunk-ledger.ts: an account's returned ≤ its cluster's",
+            account.returned,
+            chunk.returned,
+          );
+      }
+  }
+
+  #draw(at: number, owner: ShardOwner): void {
+    const { holder } = owner;
+    this.#audit(`${at}`, owner);
     const draw = holder?.takeDraw(this.nowMs);
     if (holder === undefined || draw === undefined) return;
     this.#options.transcript?.add(this.nowMs, `cluster ${at} draws`, draw);
@@ -177,6 +202,7 @@ export class HubWorld {
       answer(reply);
     }
     this.#awaited = hub.ledger.awaited;
+    assertOwnerEquations(hub);
     this.#serveAt(Math.max(this.nowMs + 1, hub.nextWakeMs));
   }
 

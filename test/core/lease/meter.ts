@@ -65,3 +65,18 @@ export function unfairnessOf(calls: Calls): number {
   }
   return off / all;
 }
+
+/** The most calls of one user that ran at once. `deaths`: when each sidecar died, which ended its calls. */
+export function mostAtOnce(calls: Calls, deaths: readonly (readonly number[])[] = []): number {
+  const changes = allowedOf(calls).flatMap(({ user, sidecar, atMs, lastsMs }) => [
+    { user, atMs, by: 1 },
+    { user, atMs: Math.min(atMs + lastsMs, ...(deaths[sidecar] ?? []).filter((ms) => ms > atMs)), by: -1 },
+  ]);
+  const running = new Map<string, number>();
+  let most = 0;
+  for (const { user, by } of changes.sort((a, b) => a.atMs - b.atMs || a.by - b.by)) {
+    running.set(user, (running.get(user) ?? 0) + by);
+    most = Math.max(most, running.get(user) ?? 0);
+  }
+  return most;
+}

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Parties } from '../../../core/lease/owner/parties.ts';
 import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
 import { CappedPriority } from '../../../core/lease/owner/shard-owner.ts';
+import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { createCall } from '../sample-rules.ts';
@@ -75,6 +76,7 @@ describe('a sidecar counts', () => {
   /** Each sidecar has had so much, for calls of these proven users. */
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
+      tuning: OWNER_TUNING.parties,
       weightOf: () => 4,
       recentUnitsOf: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
     });

@@ -10,6 +10,7 @@ import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { Disk, HOUR_MS } from '../decide/crashing-process.ts';
 import { costOf, createCall } from '../sample-rules.ts';
 import { type Faults, LossyNetwork } from './lossy-network.ts';
+import { assertOwnerEquations } from './owner-equations.ts';
 
 /** One call as the meter saw it. */
 export type MeteredCall = {
@@ -150,6 +151,7 @@ export class ReserveWorld {
     const owner = this.#owner;
     if (owner === undefined) return;
     owner.wake(this.#nowMs, 7 * HOUR_MS + this.#nowMs);
+    assertOwnerEquations(owner);
     const due = owner.takeDueUse();
     if (due !== undefined) {
       // A write whose result is lost may have happened.

@@ -12,8 +12,10 @@ import {
 } from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
+import type { OwnerTuning } from '../../../core/lease/owner/tuning.ts';
 import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
+import type { SidecarTuning } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
@@ -21,6 +23,7 @@ import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { Agenda } from './agenda.ts';
+import { Auditor } from './auditor.ts';
 import type { Faults } from './lossy-network.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 import type { Transcript } from './transcript.ts';
@@ -39,6 +42,8 @@ export type WorldOptions = {
   readonly priorityOf?: (at: number) => Priority;
   /** For one of several clusters: their common time, and what else its owner sends. */
   readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
+  /** Gives the tuning of each new owner and each new sidecar. Default: the real ones. */
+  readonly tuning?: { owner(): OwnerTuning; sidecar(): SidecarTuning } | undefined;
   readonly transcript?: Transcript | undefined;
 };
 
@@ -77,6 +82,7 @@ const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
 /** It begins with an owner, and with sidecars that connect to it. */
 export class SharedWorld {
   readonly agenda: Agenda;
+  readonly auditor: Auditor;
   readonly choices: Choices;
   /** In the order of their decisions. */
   readonly calls: DecidedCall[] = [];
@@ -101,6 +107,7 @@ export class SharedWorld {
   /** When the last message arrives, by way. */
   readonly #arrivesMs = new Map<number, number>();
   readonly #cluster: WorldOptions['cluster'];
+  readonly #tuning: WorldOptions['tuning'];
   readonly #transcript: Transcript | undefined;
   readonly #serveAt: (atMs: number) => void;
   #rule: LimitRule;
@@ -117,6 +124,8 @@ export class SharedWorld {
   constructor(options: WorldOptions) {
     const { seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster } = options;
     this.#transcript = options.transcript;
+    this.#tuning = options.tuning;
+    this.auditor = new Auditor(rule);
     this.agenda = cluster?.agenda ?? new Agenda();
     this.#cluster = cluster;
     this.#serveAt = this.agenda.createTimer(() => this.#serve());
@@ -157,7 +166,7 @@ export class SharedWorld {
       hold: { maxHoldMs: 60_000, hasKnownTimeout: isHeldFirst, prefersHold: isHeldFirst },
       callerHash: () => hash,
     } as const;
-    sidecar.call(request, ({ reason, denial, hasAsked, end }) => {
+    sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end }) => {
       this.calls.push({
         sidecar: at,
         user,
@@ -176,7 +185,12 @@ export class SharedWorld {
         waitMs: denial?.waitMs,
         remaining: denial?.violations.map(({ remaining }) => remaining),
       });
-      if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
+      if (end === undefined) return;
+      const ended = this.auditor.allowed(sidecar, { call, reserved: units, used, isLocal }, this.nowMs);
+      this.agenda.at(this.nowMs + lastsMs, () => {
+        ended();
+        end(amounts({ [unit]: used }));
+      });
     });
   }
 
@@ -208,6 +222,7 @@ export class SharedWorld {
 
   kill(at: number): void {
     this.#sidecar(at).isDead = true;
+    this.auditor.afterSidecar(this.#sidecar(at), this.nowMs);
   }
 
   /** Its death becomes known. */
@@ -224,9 +239,13 @@ export class SharedWorld {
   /** A new process runs there. Once it reports, the owner knows that all earlier ones are dead. */
   start(at: number, saved: SavedShares | undefined): void {
     const instance = `${this.#processes++}`;
+    if (saved !== undefined && this.#rule.shape.calendar === undefined)
+      this.auditor.except('a sidecar restarted');
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
     const priority = this.#priorityOf?.(at) ?? 'Normal';
-    const sidecar = new SimulatedSidecar({
+    const sidecar: SimulatedSidecar = new SimulatedSidecar({
+      tuning: this.#tuning?.sidecar(),
+      onStep: () => this.auditor.afterSidecar(sidecar, this.nowMs),
       priorities: { namespace: priority, cluster: priority },
       agenda: this.agenda,
       instance,
@@ -241,6 +260,7 @@ export class SharedWorld {
         this.#send(at, 'up', () =>
           this.#read(() => {
             if (this.#register.has(instance)) owner?.take(instance, report, this.nowMs);
+            this.auditor.afterOwner(this.#owner, this.nowMs);
             this.#serveAt(this.nowMs);
           }),
         );
@@ -255,6 +275,7 @@ export class SharedWorld {
     this.#heldShares =
       this.#owner?.takeHeldShares(this.nowMs).filter((share) => !isOfSlots(share)) ?? this.#heldShares;
     this.#owner = undefined;
+    this.auditor.afterOwner(undefined, this.nowMs);
     for (const sidecar of this.sidecars) sidecar.disconnect();
   }
 
@@ -267,6 +288,7 @@ export class SharedWorld {
 
   /** The store loses all use. Kill the owner first. */
   forgetUse(): void {
+    this.auditor.except('etcd was emptied');
     this.#saved.clear();
     this.#heldShares = [];
   }
@@ -285,11 +307,13 @@ export class SharedWorld {
       handedOver: this.#handedOver,
       heldShares: [...this.#heldShares, ...this.#savedSlots],
       expected: new Set(this.#register.keys()),
+      tuning: this.#tuning?.owner(),
       ...more,
     };
     const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, supportsShares: true, ...past };
     const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs + this.ownerClockAheadMs });
     this.#owner = owner;
+    this.auditor.afterOwner(undefined, this.nowMs);
     this.#handedOver = undefined;
     owner.apply(
       { revision: this.#revision, rules: [this.#rule], tools: [], priorityRules: PRIORITY_RULES },
@@ -301,6 +325,7 @@ export class SharedWorld {
 
   /** It is saved as soon as the world runs on. */
   changeBudget(act: BudgetAction, mayWait: boolean): BudgetResult {
+    this.auditor.edited();
     this.#serveAt(this.nowMs);
     return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
   }
@@ -308,6 +333,7 @@ export class SharedWorld {
   /** The limit gets other numbers, or is removed: at its owner, and at these sidecars. */
   edit(rule: LimitRule | undefined, followers: readonly number[]): void {
     const rules = rule === undefined ? [] : [rule];
+    this.auditor.edited();
     this.#rule = rule ?? this.#rule;
     this.#revision += 1;
     this.#owner?.apply(
@@ -359,6 +385,7 @@ export class SharedWorld {
     if (owner.isHeldSharesDue && !this.#isSavingSlots) this.#saveSlots(owner);
     for (const [instance, reply] of owner.takeReplies(this.nowMs)) this.#reply(instance, reply);
     this.#cluster?.serve(owner);
+    this.auditor.afterOwner(owner, this.nowMs);
     this.#serveAt(due === undefined ? Math.max(this.nowMs + 1, owner.nextWakeMs) : this.nowMs + 1);
   }
 

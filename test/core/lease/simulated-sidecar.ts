@@ -3,13 +3,18 @@
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import type { Decider } from '../../../core/decide/decider.ts';
+import type { ReservationId } from '../../../core/chain/engine.ts';
+import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
+import { UNSENT } from '../../../core/decide/settlement.ts';
+import type { LimitTables } from '../../../core/decide/shared-buckets.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import type { Share } from '../../../core/lease/sidecar/share.ts';
 import type { SavedShares, ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
-import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
+import { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
+import type { SidecarTuning } from '../../../core/lease/sidecar/tuning.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priorities } from '../../../core/policy/priority.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
@@ -18,7 +23,6 @@ import type { ShardReport } from '../../../proto/gen/flyball/v1/control_service_
 import { WaitingCall } from '../../../sidecar/call/waiting-call.ts';
 import { ReservingCall } from '../../../sidecar/control/reserve/reserving-call.ts';
 import { ShardClient } from '../../../sidecar/control/reserve/shard-client.ts';
-import { createDecider } from '../decide/obedient-callers.ts';
 import { createCall } from '../sample-rules.ts';
 import type { Agenda } from './agenda.ts';
 
@@ -36,15 +40,19 @@ export type SidecarStart = {
   readonly clockRate: number;
   /** Of an earlier process. */
   readonly kept: SavedShares | undefined;
+  readonly tuning?: SidecarTuning | undefined;
+  /** Called after everything that the sidecar does. */
+  readonly onStep: () => void;
   readonly onSave: (state: SavedShares) => void;
   readonly send: (report: SidecarReport) => void;
 };
 
-/** `end`: of one that is allowed. */
+/** An allowed call has an `end`. `isLocal`: it is charged to the sidecar's own bucket. */
 export type Outcome = {
   readonly reason: string;
   readonly denial?: Denial;
   readonly hasAsked: boolean;
+  readonly isLocal?: boolean;
   readonly end?: (used: CostVector) => void;
 };
 
@@ -62,9 +70,9 @@ export class SimulatedSidecar {
   /** Bands of `warnAt` that it has warned of. */
   readonly warnings: number[] = [];
   isDead = false;
+  readonly shares: ShareHolder;
   readonly #start: SidecarStart;
   readonly #decider: Decider<SidecarShares>;
-  readonly #shares: ShareHolder;
   readonly #shardClient: ShardClient;
   readonly #asked = new Set<ReservingCall>();
   readonly #held = new Map<HeldCall, OpenCall>();
@@ -77,17 +85,26 @@ export class SimulatedSidecar {
     this.instance = start.instance;
     this.kept = saved;
     this.#calledMs = agenda.nowMs;
-    this.#decider = createDecider([], [], true);
+    class TunedShares extends SidecarShares {
+      constructor(tables: LimitTables) {
+        super(tables, start.tuning);
+      }
+    }
+    this.#decider = new Decider(
+      { maxBuckets: 10_000, maxKeysPerAgent: 10_000, maxChains: 1_000 },
+      {},
+      TunedShares,
+    );
     this.apply([rule], 1);
-    this.#shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
-    if (saved !== undefined) this.#shares.resume(saved, createCall(), this.#nowMs);
-    this.#shares.saveWith((written) => {
+    this.shares = this.#decider.shared?.of(shardOf(rule)) as ShareHolder;
+    if (saved !== undefined) this.shares.resume(saved, createCall(), this.#nowMs);
+    this.shares.saveWith((written) => {
       this.kept = written;
       this.writes += 1;
       start.onSave(written);
     });
     this.#wakeAt = agenda.createTimer(() => this.#wake());
-    this.#shardClient = new ShardClient(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
+    this.#shardClient = new ShardClient(0, this.shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
     this.#wakeAt(agenda.nowMs);
   }
 
@@ -115,6 +132,7 @@ export class SimulatedSidecar {
   take(reply: OwnerReply): void {
     if (this.isDead) return;
     this.#shardClient.take(reply, this.#nowMs);
+    this.#start.onStep();
     this.#wakeAt(this.#start.agenda.nowMs);
   }
 
@@ -122,6 +140,17 @@ export class SimulatedSidecar {
     this.#calledMs = this.#start.agenda.nowMs;
     const waiting = new WaitingCall(request, () => undefined, this.#nowMs);
     this.#next({ waiting, decided, hasAsked: false }, this.#decider.decide(request, this.#nowMs));
+    this.#start.onStep();
+  }
+
+  /** The level of a share, without refilling it; undefined while its bucket only mirrors the owner's. */
+  levelOf({ name }: Share): number | undefined {
+    const { buckets } = this.#decider.ownerBuckets.tables;
+    return buckets.shares.has(name.slot) ? buckets.levelOf(name.slot) : undefined;
+  }
+
+  capacityOf({ name }: Share): number {
+    return this.#decider.ownerBuckets.tables.buckets.capacityOf(name.slot);
   }
 
   /** Ends overrides first, as `DeciderClock` does. The wall clock is right. */
@@ -138,7 +167,7 @@ export class SimulatedSidecar {
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
     else if (decision.kind === 'deny')
       decided({ reason: decision.denial.reason, denial: decision.denial, hasAsked });
-    else {
+    else if (!this.#asksAgain(call, decision.reservation)) {
       const warn = (): void => {
         this.warnings.push(
           ...this.#decider.standings.warnings(decision.chain, this.#nowMs).map(({ band }) => band),
@@ -148,10 +177,21 @@ export class SimulatedSidecar {
         this.#decider.settle(decision.reservation, used, this.#nowMs);
         for (const grant of waiting.grants) grant.settle(used);
         warn();
+        this.#start.onStep();
       };
       warn();
-      decided({ reason: '', hasAsked, end });
+      const { terms } = waiting.request;
+      decided({ reason: '', hasAsked, isLocal: terms?.kind !== 'granted' || terms.rules.size === 0, end });
     }
+  }
+
+  /** As in `WaitingCalls`: a call whose grant was returned needs a new one. */
+  #asksAgain(call: OpenCall, reservation: ReservationId): boolean {
+    const rules = call.waiting.takeGivenBack(this.#nowMs);
+    if (rules.length === 0) return false;
+    this.#decider.settle(reservation, UNSENT, this.#nowMs);
+    this.#ask(call, rules);
+    return true;
   }
 
   #ask(call: OpenCall, rules: readonly LimitRule[]): void {
@@ -180,10 +220,11 @@ export class SimulatedSidecar {
       this.#next(this.#held.get(held) as OpenCall, decision);
       this.#held.delete(held);
     }
-    this.#shares.tick(nowMs);
+    this.shares.tick(nowMs);
     this.#shardClient.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
+    this.#start.onStep();
     const { agenda } = this.#start;
-    const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? this.#shares.tuning.tickMs : QUIET_TICK_MS;
+    const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? this.shares.tuning.tickMs : QUIET_TICK_MS;
     this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#shardClient.nextReportMs - nowMs)));
   }
 }

@@ -4,7 +4,8 @@ import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { runFaultySlots } from './faulty-world.ts';
 import { createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
-import { type DecidedCall, SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
+import { allowedOf, mostAtOnce } from './meter.ts';
+import { SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
 
 const LONG = { lastsMs: 10 * HOUR_MS };
 
@@ -15,8 +16,6 @@ function connect(rule: LimitRule, sidecars = 2, more: Partial<WorldOptions> = {}
   world.run(3_000);
   return world;
 }
-
-const allowedOf = (calls: readonly DecidedCall[]) => calls.filter(({ reason }) => reason === '');
 
 /** How many of so many calls, long ones by default, are allowed within `ms`. */
 function fill(
@@ -29,21 +28,6 @@ function fill(
   for (let call = 0; call < calls; call++) world.call(at, { ...LONG, ...wish });
   world.run(ms);
   return allowedOf(world.calls.slice(before)).length;
-}
-
-/** The most calls of one user that ran at once. `deaths`: when each sidecar died, which ended its calls. */
-function mostAtOnce(calls: readonly DecidedCall[], deaths: readonly (readonly number[])[] = []): number {
-  const changes = allowedOf(calls).flatMap(({ user, sidecar, atMs, lastsMs }) => [
-    { user, atMs, by: 1 },
-    { user, atMs: Math.min(atMs + lastsMs, ...(deaths[sidecar] ?? []).filter((ms) => ms > atMs)), by: -1 },
-  ]);
-  const running = new Map<string, number>();
-  let most = 0;
-  for (const { user, by } of changes.sort((a, b) => a.atMs - b.atMs || a.by - b.by)) {
-    running.set(user, (running.get(user) ?? 0) + by);
-    most = Math.max(most, running.get(user) ?? 0);
-  }
-  return most;
 }
 
 describe('under a lightly used limit', () => {

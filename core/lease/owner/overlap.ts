@@ -1,0 +1,46 @@
+// A disconnected sidecar keeps its share and its refill in one bucket of allowance × burst, which stops refilling when it
+// is full. So `leased + refilled` overstates what it can have, by the overlap:
+//
+//   overlap = max(0, refilled - max(0, allowance × burst - leased))
+//
+// The owner's bucket refills into that room. Otherwise one disconnected sidecar could block the whole limit. But the
+// sidecar may turn out not to have had its share, or not to have refilled. Then only what exceeds the overlap comes back.
+//
+// Example: a burst of 600, and an allowance of 0.5. A lease of 200 is lost, and the sidecar stays disconnected.
+//
+//   after a minute                             leased 200   refilled 300   overlap 200   the owner's level 300
+//   the sidecar spends 300, the owner grants 300                                         the owner's level   0
+//   the sidecar reports; the lease is void     200 come back, and 200 are charged        the owner's level   0
+//
+// Without that charge, 800 units could be spent at once. test/models/share.pml has it as the fault SILENT_GIVES_BACK.
+
+import { ROUNDING } from '../protocol/safety.ts';
+
+/** The overlap of one account, from its sidecar's disconnection until it acknowledges an answer again. */
+export class Overlap {
+  /** The last overlap; Infinity after a report. */
+  #last = 0;
+  /** How much it has grown with time. The owner's bucket may have refilled that many units. */
+  #grown = 0;
+  /** The most that was set aside for the sidecar's refill. */
+  #refilled = 0;
+
+  /** Records the current overlap, and what is set aside. */
+  update(overlap: number, refilled: number): void {
+    this.#grown += Math.max(0, overlap - this.#last);
+    this.#last = overlap;
+    this.#refilled = Math.max(this.#refilled, refilled);
+  }
+
+  /** The units to charge for a report of a sidecar that is still disconnected, and that frees `returned` units. */
+  settle(returned: number): number {
+    // The reported level includes the refill, so the overlap jumps. That frees no room.
+    this.#last = Number.POSITIVE_INFINITY;
+    return Math.ceil(Math.min(this.#grown, returned) - ROUNDING);
+  }
+
+  /** The same for the report that ends the disconnection. It also frees what was set aside and not `refilled`. */
+  end(returned: number, refilled: number): number {
+    return this.settle(returned + Math.max(0, this.#refilled - refilled));
+  }
+}

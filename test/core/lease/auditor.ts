@@ -1,0 +1,266 @@
+// Audits a `SharedWorld` after every step of a sidecar or an owner. It only reads, so it cannot change a run.
+//
+// It asserts each class's equation, and that the owner's account of a sidecar covers what the sidecar really has. It also
+// asserts the inequality that they add up to, against a meter that sees every call when it is allowed:
+//
+//   the owner's free units + the shares of all sidecars ≤ what the limit has left
+//
+// A broken rule shows here at once, even if no call happens to spend the extra units.
+
+import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
+import type { Call } from '../../../core/call/call.ts';
+import { periodAt } from '../../../core/common/calendar.ts';
+import type { BucketName } from '../../../core/key/durable-use.ts';
+import type { BucketShares } from '../../../core/lease/owner/bucket-shares.ts';
+import type { LimitShares } from '../../../core/lease/owner/limit-shares.ts';
+import type { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
+import { HALF_OF_RATE } from '../../../core/lease/protocol/safety.ts';
+import { toWholeCall } from '../../../core/lease/protocol/shared-call.ts';
+import type { Share } from '../../../core/lease/sidecar/share.ts';
+import type { SlotShare } from '../../../core/lease/sidecar/slot-share.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { assertAtMost, assertEqual, assertOwnerEquations } from './owner-equations.ts';
+import type { SimulatedSidecar } from './simulated-sidecar.ts';
+
+/** One key of the limit. */
+type Meter = {
+  left: number;
+  atMs: number;
+  /** The sums of all live sidecars' shares, and of their allowances by use. */
+  shares: number;
+  byUse: number;
+  bucket: BucketShares | undefined;
+  /** By sidecar: what its calls have been charged to its own share. For a concurrency limit, those that run. */
+  readonly charged: Map<SimulatedSidecar, number>;
+};
+
+/** A share as of its sidecar's last step. `balance` is what its equation leaves over; undefined while it has none. */
+type SeenShare = { readonly meter: Meter; level: number; byUse: number; balance: number | undefined };
+
+export class Auditor {
+  /** Why the inequality is no longer asserted: the first exception of docs/kubernetes/guarantees.md that applied. */
+  exception: string | undefined;
+  readonly #rule: LimitRule;
+  readonly #meters = new Map<string, Meter>();
+  readonly #byObject = new WeakMap<object, Meter>();
+  readonly #seen = new Map<SimulatedSidecar, Map<Share, SeenShare>>();
+  /** The equal allowance that each sidecar really has, and their sum. */
+  readonly #equal = new Map<SimulatedSidecar, number>();
+  #equalSum = 0;
+  /** What calls that ended in this step did not use. A full bucket drops some of it. */
+  #refunded = 0;
+  #isEdited = false;
+
+  constructor(rule: LimitRule) {
+    this.#rule = rule;
+    if (rule.overrides !== undefined || rule.spansClusters) this.edited();
+  }
+
+  /** Records that an exception of the guarantees applies from now on. The equations are still asserted. */
+  except(reason: string): void {
+    this.exception ??= reason;
+  }
+
+  /** The amount has changed, so shares may be frozen or dropped. */
+  edited(): void {
+    this.#isEdited = true;
+    this.except('the amount varies');
+  }
+
+  /** Counts an allowed call. `isLocal`: it was charged to the sidecar's share. Returns the function to call at its end. */
+  allowed(sidecar: SimulatedSidecar, call: AllowedCall, nowMs: number): () => void {
+    const { reserved, used, isLocal } = call;
+    const meter = this.#meterOf(bucketOfCall(this.#rule, call.call));
+    const charge = (units: number): unknown =>
+      isLocal && meter.charged.set(sidecar, (meter.charged.get(sidecar) ?? 0) + units);
+    if (used > reserved) this.except('a call used more than it reserved');
+    meter.left = this.#leftAt(meter, nowMs) - used;
+    meter.atMs = nowMs;
+    charge(reserved);
+    const unused = this.#rule.unit === 'Concurrency' ? reserved : reserved - used;
+    return () => {
+      charge(-unused);
+      this.#refunded = Math.max(0, unused);
+    };
+  }
+
+  afterSidecar(sidecar: SimulatedSidecar, nowMs: number): void {
+    const seen = this.#seen.get(sidecar) ?? new Map<Share, SeenShare>();
+    this.#seen.set(sidecar, seen);
+    const shares = sidecar.isDead ? [] : sidecar.shares.all;
+    for (const [share, { meter, level, byUse }] of seen) {
+      if (shares.includes(share)) continue;
+      meter.shares -= level;
+      meter.byUse -= byUse;
+      seen.delete(share);
+    }
+    for (const share of shares) {
+      const before = seen.get(share) ?? {
+        meter: this.#meterOfShare(share),
+        level: 0,
+        byUse: 0,
+        balance: undefined,
+      };
+      seen.set(share, before);
+      this.#auditShare(sidecar, share, before);
+      this.#auditAccount(sidecar, share, before);
+      this.#assertWithinLimit(before.meter, nowMs);
+    }
+    this.#auditEqualAllowance(sidecar);
+    if (this.#rule.unit === 'Concurrency') this.#auditSlots(sidecar);
+    this.#refunded = 0;
+  }
+
+  /** `owner` is undefined once it has ended. */
+  afterOwner(owner: ShardOwner | undefined, nowMs: number): void {
+    for (const meter of this.#meters.values()) meter.bucket = undefined;
+    if (owner === undefined) return;
+    assertOwnerEquations(owner);
+    const { shares, decider } = owner.accounts;
+    for (const [slot, bucket] of shares.buckets) {
+      const meter = this.#byObject.get(bucket) ?? this.#meterOf(decider.durable?.nameOf(slot) as BucketName);
+      this.#byObject.set(bucket, meter);
+      meter.bucket = bucket;
+      if (decider.idle.isInDoubt) this.#auditMissing(bucket.limitShares);
+      this.#assertWithinLimit(meter, nowMs);
+    }
+  }
+
+  #auditEqualAllowance(sidecar: SimulatedSidecar): void {
+    const allowance = sidecar.isDead ? 0 : (sidecar.shares.equalAllowances[0]?.fallback.allowance ?? 0);
+    this.#equalSum += allowance - (this.#equal.get(sidecar) ?? 0);
+    this.#equal.set(sidecar, allowance);
+    if (this.exception === undefined)
+      assertAtMost('allowance-table.ts: equal allowances ≤ 1/2', this.#equalSum, HALF_OF_RATE);
+  }
+
+  #auditMissing({ allowances, missingEqual, missingFraction }: LimitShares): void {
+    if (missingFraction > 0 && missingFraction < 1)
+      this.except('the owner guesses what missing sidecars have');
+    if (this.exception !== undefined) return;
+    let missing = 0;
+    for (const [{ instance }, allowance] of this.#equal)
+      missing += Math.max(0, allowance - allowances.allowanceOf(instance));
+    assertAtMost('limit-shares.ts: allowances of missing sidecars ≤ missingEqual', missing, missingEqual);
+  }
+
+  #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {
+    const { leased, refilled, returned, refunded } = share.totals;
+    const level = sidecar.levelOf(share);
+    const charged = seen.meter.charged.get(sidecar) ?? 0;
+    const isConnected = !share.isAlone && !this.#isEdited && level !== undefined;
+    const balance = isConnected ? leased + refilled - returned - refunded - charged - level : undefined;
+    if (balance !== undefined && seen.balance !== undefined) {
+      const equation = 'share.ts: level = leased + refilled - returned - refunded - charged';
+      assertAtMost(equation, seen.balance, balance);
+      assertAtMost(equation, balance, seen.balance + this.#refunded);
+    }
+    const spendable = Math.max(0, level ?? 0);
+    seen.meter.shares += spendable - seen.level;
+    seen.meter.byUse += share.byUse.allowance - seen.byUse;
+    seen.level = spendable;
+    seen.byUse = share.byUse.allowance;
+    seen.balance = balance;
+    if (this.#rule.failureMode === 'Open' && share.isAlone) this.except('failureMode is Open');
+    if (share.hasOwed) this.except('failureMode allows one extra call');
+    if (
+      share.isAlone &&
+      sidecar.capacityOf(share) > allowanceOf(share) * this.#rule.shape.capacity &&
+      !this.#rule.shape.calendar
+    )
+      this.except('a call is larger than the allowance');
+  }
+
+  /** The owner must assume at least what the sidecar has. */
+  #auditAccount({ instance }: SimulatedSidecar, share: Share, { meter: { bucket }, level }: SeenShare): void {
+    const account = bucket?.accounts.get(instance);
+    if (bucket === undefined || account?.report.bucket !== share.name.number || this.exception !== undefined)
+      return;
+    const equation = "allowance-table.ts: a sidecar's allowance ≤ what the owner assumes";
+    assertAtMost(equation, share.byUse.allowance, bucket.allowances.allowanceOf(instance));
+    assertAtMost(
+      equation,
+      share.equal.fallback.allowance,
+      bucket.limitShares.allowances.allowanceOf(instance),
+    );
+    if (share.isAlone) {
+      const inUse = (table: BucketShares['allowances']): number => table.inUseOf(instance)?.allowance ?? 0;
+      const setAside = inUse(bucket.allowances) + inUse(bucket.limitShares.allowances);
+      assertAtMost(
+        'allowance-table.ts: an allowance is set aside before it is used',
+        allowanceOf(share),
+        setAside,
+      );
+    } else {
+      const unreported = share.totals.refilled - account.report.refilled;
+      assertAtMost(
+        'bucket-shares.ts: a connected sidecar holds at most leased',
+        level - unreported,
+        account.leased,
+      );
+    }
+  }
+
+  #auditSlots(sidecar: SimulatedSidecar): void {
+    for (const share of sidecar.isDead ? [] : sidecar.shares.slots.all) {
+      const running = this.#meterOfShare(share).charged.get(sidecar) ?? 0;
+      assertEqual('slot-share.ts: leasedTotal - returned - idle = running', share.running, running);
+    }
+  }
+
+  #assertWithinLimit(meter: Meter, nowMs: number): void {
+    if (this.exception !== undefined) return;
+    const { free } = meter.bucket ?? {};
+    // While allowances are in use, the owner brings its level up to date only when it is about to use it.
+    const isCurrent =
+      free?.last.atMs === nowMs || free?.last.elsewhere.inUse.every(({ allowance }) => allowance === 0);
+    const spendable = meter.shares + (free !== undefined && isCurrent ? Math.max(0, free.level) : 0);
+    // A sidecar whose clock is 0.1 % fast refills as much more than the meter.
+    const { calendar, capacity } = this.#rule.shape;
+    const drift = calendar === undefined ? capacity / 1_000 : 0;
+    assertAtMost(
+      'free units + shares ≤ what the limit has left',
+      spendable,
+      this.#leftAt(meter, nowMs) + drift,
+    );
+    assertAtMost('allowance-table.ts: allowances by use ≤ 1/2', meter.byUse, HALF_OF_RATE);
+  }
+
+  #leftAt({ left, atMs }: Meter, nowMs: number): number {
+    const { capacity, limit, windowMs, calendar } = this.#rule.shape;
+    if (calendar === undefined) return Math.min(capacity, left + (limit * (nowMs - atMs)) / windowMs);
+    return periodAt(calendar, atMs).endMs <= nowMs ? capacity : left;
+  }
+
+  #meterOfShare(share: Share | SlotShare): Meter {
+    const meter =
+      this.#byObject.get(share) ?? this.#meterOf(bucketOfCall(this.#rule, toWholeCall(share.name.of.call)));
+    this.#byObject.set(share, meter);
+    return meter;
+  }
+
+  #meterOf({ kind, key }: BucketName): Meter {
+    const name = `${kind} ${key}`;
+    const meter = this.#meters.get(name) ?? {
+      left: this.#rule.shape.capacity,
+      atMs: 0,
+      shares: 0,
+      byUse: 0,
+      bucket: undefined,
+      charged: new Map(),
+    };
+    this.#meters.set(name, meter);
+    return meter;
+  }
+}
+
+type AllowedCall = {
+  readonly call: Call;
+  readonly reserved: number;
+  readonly used: number;
+  readonly isLocal: boolean;
+};
+
+function allowanceOf({ byUse, equal }: Share): number {
+  return byUse.allowance + equal.fallback.allowance;
+}
