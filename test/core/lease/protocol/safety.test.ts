@@ -1,0 +1,30 @@
+// The relations between the constants that the comments of safety.ts rely on.
+
+import { expect, it } from 'vitest';
+import {
+  atOwnerMs,
+  BUDGET_MARGIN_MS,
+  DISCONNECTED_AFTER,
+  DISCONNECTION_STEP_MS,
+  DISCONNECTION_SWEEP_MS,
+  LEASED_FRACTION,
+  MIN_VALIDITY_MS,
+  SLACK,
+} from '../../../../core/lease/protocol/safety.ts';
+import { toSharedLimit } from '../../../../core/lease/protocol/shared-limit.ts';
+import { createBudget } from '../figures.ts';
+
+it('an owner notices a disconnection before the shortest answer expires, on any clock', () => {
+  const noticedMs = DISCONNECTED_AFTER * MIN_VALIDITY_MS + DISCONNECTION_SWEEP_MS + DISCONNECTION_STEP_MS;
+  expect(atOwnerMs(noticedMs)).toBeLessThanOrEqual(MIN_VALIDITY_MS);
+});
+
+it("an owner takes back a dead sidecar's budget only before its answer expires, on any clock", () => {
+  const { validityMs, isSlow } = toSharedLimit(createBudget(100));
+  expect(isSlow).toBe(true);
+  expect(atOwnerMs(DISCONNECTED_AFTER * validityMs + BUDGET_MARGIN_MS)).toBeLessThanOrEqual(validityMs);
+});
+
+it('all shares with their slack fit into the burst', () => {
+  expect(SLACK * LEASED_FRACTION).toBeLessThanOrEqual(1);
+});
