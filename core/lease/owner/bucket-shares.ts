@@ -319,17 +319,8 @@ export class BucketShares implements BucketStatus {
     const dropped = this.#limit.isBudget ? 0 : Math.min(held, frozen);
     const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (held - dropped));
     const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
-    account.overlap ??= new Overlap();
     account.overlap.update(overlap, refilled);
     return overlap;
-  }
-
-  /** Charges the units that a report frees although the owner's bucket has refilled them already. */
-  #chargeOverlap(account: ShareAccount, returned: number, refilled: number): void {
-    const { id, overlap } = account;
-    if (overlap === undefined) return;
-    if (!this.isDisconnected(id)) account.overlap = undefined;
-    this.free.charge(this.isDisconnected(id) ? overlap.settle(returned) : overlap.end(returned, refilled));
   }
 
   /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
@@ -344,7 +335,7 @@ export class BucketShares implements BucketStatus {
       leasedTotal: report.leasedTotal,
       leased: 0,
       frozen: 0,
-      overlap: undefined,
+      overlap: new Overlap(),
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
@@ -368,14 +359,15 @@ export class BucketShares implements BucketStatus {
 
   /** Applies the differences between the totals of this report and the last one. Returns the units spent. */
   #applyReport(account: ShareAccount, report: ShareReport, nowMs: number): number {
-    const { id, report: before } = account;
+    const { id, overlap, report: before } = account;
     const voided = this.#voidLostLeases(account, report);
     const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
     const returned = Math.max(0, report.returned - before.returned + refunded + voided);
     // In this order: an acknowledgement ends the disconnection, and `#updateFree` then releases what was set aside.
     this.#chargeRefilled(account, report, nowMs);
     this.allowances.report(id, report, nowMs, nowMs);
-    this.#chargeOverlap(account, returned, report.refilled - before.refilled);
+    const refilled = report.refilled - before.refilled;
+    this.free.charge(this.isDisconnected(id) ? overlap.settle(returned) : overlap.end(returned, refilled));
     const spent = Math.max(0, spentOf(report) - spentOf(before));
     this.granter.countUse(id, spent, nowMs);
     account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);

@@ -47,8 +47,7 @@ export type ShareAccount = {
   leased: number;
   /** By how much the burst has fallen since that report. The sidecar has frozen as much of its share. */
   frozen: number;
-  /** Set while the sidecar is disconnected. */
-  overlap: Overlap | undefined;
+  readonly overlap: Overlap;
   /** Goes into the sidecar's next answer. */
   denied: typeof NOT_DENIED;
 };

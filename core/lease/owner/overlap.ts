@@ -16,7 +16,7 @@
 
 import { ROUNDING } from '../protocol/safety.ts';
 
-/** The overlap of one account, from its sidecar's disconnection until it acknowledges an answer again. */
+/** The overlap of one account. It is 0 while the sidecar is connected. */
 export class Overlap {
   /** The last overlap; Infinity after a report. */
   #last = 0;
@@ -39,8 +39,12 @@ export class Overlap {
     return Math.ceil(Math.min(this.#grown, returned) - ROUNDING);
   }
 
-  /** The same for the report that ends the disconnection. It also frees what was set aside and not `refilled`. */
+  /** The same for a connected sidecar. Ending a disconnection also frees what was set aside and not `refilled`. */
   end(returned: number, refilled: number): number {
-    return this.settle(returned + Math.max(0, this.#refilled - refilled));
+    const units = this.settle(returned + Math.max(0, this.#refilled - refilled));
+    this.#last = 0;
+    this.#grown = 0;
+    this.#refilled = 0;
+    return units;
   }
 }
