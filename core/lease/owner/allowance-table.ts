@@ -40,6 +40,9 @@ export class AllowanceTable {
   /** Caches `inUse` until the next change. */
   #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
+  #inherited = 0;
+  /** The allowances of removed sidecars. They may be reported again: after a restart, or in a repeated message. */
+  #removed = 0;
   /** No answer expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
@@ -52,6 +55,11 @@ export class AllowanceTable {
   get inUse(): AllowancesInUse {
     this.#inUse ??= new AllowancesInUse([...this.#inUseSums.values()]);
     return this.#inUse;
+  }
+
+  /** The sum of the allowances that sidecars are known to have had from earlier owners. */
+  get inherited(): number {
+    return this.#inherited;
   }
 
   /** The sidecars that count as disconnected. */
@@ -80,8 +88,7 @@ export class AllowanceTable {
     sinceMs: number | undefined,
     nowMs: number,
   ): void {
-    const entry = this.#entries.get(id) ?? { session: -1, answered: acked, allowance: 0, sent: [] };
-    this.#entries.set(id, entry);
+    const entry = this.#entries.get(id) ?? this.#add(id, acked, allowance);
     if (session < entry.session) return;
     if (session > entry.session) {
       // The answers of earlier sessions are void. What the sidecar reports takes their place.
@@ -136,9 +143,20 @@ export class AllowanceTable {
 
   remove(id: string): void {
     this.#sum -= this.allowanceOf(id);
+    this.#removed += this.allowanceOf(id);
     this.#addInUse(id, -this.allowanceOf(id));
     this.#entries.delete(id);
     this.#disconnectedSinceMs.delete(id);
+  }
+
+  #add(id: string, acked: number, allowance: number): Entry {
+    // Counted twice, an allowance would hide that of a missing sidecar.
+    const again = Math.min(allowance, this.#removed);
+    this.#removed -= again;
+    this.#inherited += allowance - again;
+    const entry = { session: -1, answered: acked, allowance: 0, sent: [] };
+    this.#entries.set(id, entry);
+    return entry;
   }
 
   #entryOf(id: string): Entry {

@@ -52,8 +52,6 @@ export class BucketShares implements BucketStatus {
   readonly #openedMs: number;
   #headroom: Headroom;
   #leased = 0;
-  /** The sum of the allowances by use that sidecars have reported from earlier owners. */
-  #inheritedByUse = 0;
   /** `#allowancesInUse` as of the last `#updateFree`. */
   #allowancesAside = 0;
   /** The current period of a budget. */
@@ -84,7 +82,7 @@ export class BucketShares implements BucketStatus {
   }
 
   get missingByUse(): number {
-    return this.limitShares.missingByUse(this.#inheritedByUse);
+    return this.limitShares.missingByUse(this.allowances.inherited);
   }
 
   get left(): number {
@@ -342,7 +340,6 @@ export class BucketShares implements BucketStatus {
     const held = Math.max(0, report.level);
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
     this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
-    this.#inheritedByUse += report.part;
     this.#setLeased(account, held);
     this.#chargeInherited(id, held + report.spentUnknown, report.periodEndMs);
     return account;

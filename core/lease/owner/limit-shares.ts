@@ -46,10 +46,6 @@ export class LimitShares {
   readonly #members = new Map<string, Member>();
   #rule: LimitRule;
   #limit: SharedLimit;
-  /** The sum of the equal allowances that sidecars have reported from earlier owners. */
-  #inherited = 0;
-  /** The sum of the equal allowances of dead sidecars, which may restart and report them again. */
-  #ofDead = 0;
   /** No missing sidecar has used its allowance before this time. */
   #outageSinceMs: number;
   #isOutageKnown = false;
@@ -101,14 +97,15 @@ export class LimitShares {
 
   /** The largest sum of equal allowances that missing sidecars can have. */
   get missingEqual(): number {
-    if (this.missingFraction === 0 || this.#inherited === 0) return HALF_OF_RATE * this.missingFraction;
-    return this.#inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - this.#inherited : 0;
+    const { inherited } = this.allowances;
+    if (this.missingFraction === 0 || inherited === 0) return HALF_OF_RATE * this.missingFraction;
+    return inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - inherited : 0;
   }
 
   /** The same for the allowances by use of one bucket, of which other sidecars have `reported` this much. */
   missingByUse(reported: number): number {
     if (this.missingEqual === 0) return 0;
-    const most = this.#inherited === 0 ? HALF_OF_RATE * this.missingFraction : HALF_OF_RATE;
+    const most = this.allowances.inherited === 0 ? HALF_OF_RATE * this.missingFraction : HALF_OF_RATE;
     return Math.max(0, Math.min(HALF_OF_RATE - reported, most));
   }
 
@@ -159,9 +156,9 @@ export class LimitShares {
   /** Applies a report. Returns units that may have been spent from every bucket. */
   report(id: string, report: EqualAllowanceReport, nowMs: number): number {
     const known = this.#members.get(id);
-    if (known === undefined && report.part > 0) this.#inherit(report, nowMs);
+    if (known === undefined && report.part > 0) this.#boundOutage(report.silentMs, nowMs);
     const isNewAmongOld =
-      known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.#inherited > 0);
+      known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.allowances.inherited > 0);
     this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
     // A sidecar that was missing continues as a disconnected one, until it acknowledges an answer.
     const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
@@ -218,7 +215,6 @@ export class LimitShares {
     if (!this.#members.delete(id)) return 0;
     this.allowances.sweep(nowMs);
     const inUse = this.allowances.inUseOf(id);
-    this.#ofDead += this.allowances.allowanceOf(id);
     this.allowances.remove(id);
     this.#isChanged = true;
     return inUse === undefined ? 0 : inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs);
@@ -242,12 +238,8 @@ export class LimitShares {
     return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
   }
 
-  /** Counts an equal allowance from an earlier owner, so that it is no longer assumed for the missing sidecars. */
-  #inherit({ part, silentMs }: EqualAllowanceReport, nowMs: number): void {
-    // A restarted sidecar reports its allowance again. Counted twice, it would hide a missing sidecar.
-    const again = Math.min(part, this.#ofDead);
-    this.#ofDead -= again;
-    this.#inherited += part - again;
+  /** A sidecar repeats what the earlier owner told it: nobody was disconnected for longer than `silentMs`. */
+  #boundOutage(silentMs: number, nowMs: number): void {
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
     // Allow for the report's time in transit, and for shares that expired a little earlier.

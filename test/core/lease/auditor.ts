@@ -12,7 +12,6 @@ import type { Call } from '../../../core/call/call.ts';
 import { periodAt } from '../../../core/common/calendar.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
 import type { BucketShares } from '../../../core/lease/owner/bucket-shares.ts';
-import type { LimitShares } from '../../../core/lease/owner/limit-shares.ts';
 import type { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { HALF_OF_RATE } from '../../../core/lease/protocol/safety.ts';
 import { toWholeCall } from '../../../core/lease/protocol/shared-call.ts';
@@ -38,7 +37,10 @@ type Meter = {
 type SeenShare = { readonly meter: Meter; level: number; byUse: number; balance: number | undefined };
 
 export class Auditor {
-  /** Why the inequality is no longer asserted: the first exception of docs/kubernetes/guarantees.md that applied. */
+  /**
+   * Why the inequality is no longer asserted. Each reason covers an exception of docs/kubernetes/guarantees.md, but more
+   * widely: it lasts for the rest of the run. The tests' own meters still check what was allowed.
+   */
   exception: string | undefined;
   readonly #rule: LimitRule;
   readonly #meters = new Map<string, Meter>();
@@ -121,7 +123,7 @@ export class Auditor {
       const meter = this.#byObject.get(bucket) ?? this.#meterOf(decider.durable?.nameOf(slot) as BucketName);
       this.#byObject.set(bucket, meter);
       meter.bucket = bucket;
-      if (decider.idle.isInDoubt) this.#auditMissing(bucket.limitShares);
+      if (decider.idle.isInDoubt) this.#auditMissing(bucket, meter);
       this.#assertWithinLimit(meter, nowMs);
     }
   }
@@ -134,14 +136,20 @@ export class Auditor {
       assertAtMost('allowance-table.ts: equal allowances ≤ 1/2', this.#equalSum, HALF_OF_RATE);
   }
 
-  #auditMissing({ allowances, missingEqual, missingFraction }: LimitShares): void {
+  #auditMissing(bucket: BucketShares, meter: Meter): void {
+    const { allowances, missingEqual, missingFraction } = bucket.limitShares;
     if (missingFraction > 0 && missingFraction < 1)
       this.except('the owner guesses what missing sidecars have');
     if (this.exception !== undefined) return;
-    let missing = 0;
-    for (const [{ instance }, allowance] of this.#equal)
-      missing += Math.max(0, allowance - allowances.allowanceOf(instance));
-    assertAtMost('limit-shares.ts: allowances of missing sidecars ≤ missingEqual', missing, missingEqual);
+    let [equal, byUse] = [0, 0];
+    for (const [sidecar, allowance] of this.#equal) {
+      equal += Math.max(0, allowance - allowances.allowanceOf(sidecar.instance));
+      for (const seen of this.#seen.get(sidecar)?.values() ?? [])
+        if (seen.meter === meter)
+          byUse += Math.max(0, seen.byUse - bucket.allowances.allowanceOf(sidecar.instance));
+    }
+    assertAtMost('limit-shares.ts: equal allowances of missing sidecars ≤ missingEqual', equal, missingEqual);
+    assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUse, bucket.missingByUse);
   }
 
   #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {

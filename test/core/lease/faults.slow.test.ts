@@ -1,9 +1,13 @@
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
-import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
+import { describe, expect, it } from 'vitest';
+import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
+import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
+import { drain, FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { createRate, MINUTE_MS } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
+
+const RATE = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 });
 
 /** Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
@@ -27,9 +31,51 @@ const AUDITED_SEEDS = [17, 22, 27];
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)('%s covers everything that can be spent, at every step of a run without restarts', (_, limit) => {
+)('%s covers all that can be spent, at every step of a run without restarts', (_, limit) => {
   for (const seed of AUDITED_SEEDS)
-    expect(runFaultyWorld(limit, seed, { withoutRestarts: true }).world.auditor.exception).toBeUndefined();
+    for (const meddle of [undefined, drain]) {
+      const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, meddle });
+      expect(world.auditor.exception).toBeUndefined();
+    }
+});
+
+describe("a missing sidecar's allowance stays set aside", () => {
+  /** Two sidecars have used one key alike, and sidecar 1 has been disconnected since before the takeover. */
+  function takeOver(): { world: SharedWorld; pause: (isPaused: boolean) => void } {
+    const tuning = { owner: () => OWNER_TUNING, sidecar: () => ({ ...SIDECAR_TUNING, unusedMs: 20_000 }) };
+    const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2, tuning });
+    let isPaused = false;
+    for (const at of [0, 1]) world.keepCalling(at, 2, () => (at === 0 && isPaused ? undefined : {}));
+    world.run(MINUTE_MS);
+    world.cutOff(1);
+    world.run(15_000);
+    world.killOwner();
+    world.startOwner();
+    world.run(20_000);
+    return { world, pause: (value) => (isPaused = value) };
+  }
+
+  function expectWithinLimit(world: SharedWorld): void {
+    for (const at of [0, 1]) world.keepCalling(at, 15);
+    expect(allowedOf(world.run(5 * MINUTE_MS)).length).toBeGreaterThan(2_500);
+    expect(excessOf(RATE, world.calls)).toBe(0);
+  }
+
+  it('when another sidecar restarts, and reports its allowance again', () => {
+    const { world } = takeOver();
+    world.restart(0);
+    expectWithinLimit(world);
+  });
+
+  it('when the last report of a closed share is repeated', () => {
+    const { world, pause } = takeOver();
+    pause(true);
+    while (world.sidecars[0]?.shares.all.length !== 0) world.run(1);
+    world.deaf.add(0);
+    world.run(1_500);
+    world.heal(0);
+    expectWithinLimit(world);
+  });
 });
 
 /** Makes so many calls at once, and lets time pass. */
@@ -41,8 +87,7 @@ function burst(world: SharedWorld, at: number, calls: number, ms: number, units 
 it.each([
   50, 200,
 ])('a lost lease of %i units is not spent again after its sidecar has refilled its allowance', (units) => {
-  const rule = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 });
-  const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+  const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
   world.run(30_000);
   // The owner tops the share up, but its replies are lost.
@@ -55,7 +100,7 @@ it.each([
   world.run(2_000);
   burst(world, 0, 600, 1_500);
   expect(allowedOf(world.calls).length).toBeGreaterThan(500);
-  expect(excessOf(rule, world.calls)).toBe(0);
+  expect(excessOf(RATE, world.calls)).toBe(0);
 });
 
 // test/models/share.pml leaves this out: there a sidecar holds no more than its allowance can save up.

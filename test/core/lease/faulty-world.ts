@@ -26,6 +26,13 @@ type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
   readonly meddle?: (world: SharedWorld) => void;
 };
 
+/** Every sidecar spends what it can of one key. The limit then has nothing to spare that could hide an extra unit. */
+export function drain(world: SharedWorld): void {
+  for (const at of world.sidecars.keys())
+    for (let call = 0; call < 150; call++) world.call(at, { user: 'ann' });
+  world.run(300);
+}
+
 /** Runs a rate or budget under random faults, then heals the world. `story` lists the faults. */
 export function runFaultyWorld(
   limit: LimitRule,
