@@ -7,9 +7,8 @@
 // So it never refills into the room of leased units, which could otherwise be spent twice. A share starts empty, and
 // refills only at the rate that `setShare` gives it.
 //
-// Example: a full bucket of 100 refills 10 a second, and leases a share of 30 that refills 4 a second. The owner's
-// level drops to 70, and it refills 6 a second up to 70. The share starts at 0, and has 8 after two seconds. Together
-// they never hold more than 100, or refill more than 10 a second.
+// Example: a full bucket of 100 refills 10 a second. A disconnected sidecar refills 3 a second, up to 30. So the owner's
+// bucket refills 7 a second, up to 70. Together they never hold more than 100, or refill more than 10 a second.
 
 import type { BucketShape, Slot } from './bucket-shape.ts';
 import { type BucketTable, type ExpectedUnits, FIELDS, type LeasedBucket } from './bucket-table.ts';

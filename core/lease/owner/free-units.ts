@@ -7,7 +7,7 @@
 //
 //   level     what the owner may grant or lease; negative in debt
 //   room      what the bucket can still refill
-//   leased    what sidecars hold, or may hold if they are missing
+//   leased    what sidecars hold, or may hold if they are missing; less the overlap with `refilled` (overlap.ts)
 //   refilled  what disconnected sidecars may have refilled: allowance × min(burst, rate × time disconnected)
 //   granted   grants in transit (reserve-grants.ts)
 //
@@ -19,7 +19,7 @@
 //   after 20 s                          level 550   refilled 50   room   0
 //   the owner grants 550                level   0   refilled 50   room 550
 //   after 8 s more, at 7.5 a second     level  60   refilled 70   room 470
-//   it reconnects and reports 65        level  65   refilled  0   room 535
+//   it reconnects, having spent 65      level  65   refilled  0   room 535
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { isPeriodMoved } from '../../bucket/budget-rows.ts';
@@ -203,7 +203,8 @@ export class FreeUnits {
   /**
    * The highest level that may be saved for the next owner. That owner refills it at the whole rate, and then sets aside
    * one full allowance at most, although the sidecar may have spent at its rate all the time. So the saved bucket must
-   * not be full any sooner than this one, which refills at (1 - allowance) of the rate. See test/models/aside.pml.
+   * not be full any sooner than this one. With the allowance a, this one is full after
+   * ((1 - a) × burst - level) / ((1 - a) × rate) = (burst - level / (1 - a)) / rate. See test/models/aside.pml.
    */
   #highestSavedLevel(level: number): number {
     const allowance = this.#allowance;

@@ -6,9 +6,10 @@
 //   charged ≥ brought - room     the level and all shares together fit into the burst
 //   charged ≥ refilled           refilled units were never charged, however much room there is
 //
-// `charged` is the smallest amount that satisfies both, and it never falls.
+// `brought` is each sidecar's share, plus its refill as far as that fits into its own bucket. `charged` is the smallest
+// amount that satisfies both lines, and it never falls.
 //
-// Example: a bucket of 600 starts at level 500, so `room` is 100.
+// Example: a bucket of 600 starts at level 500, so `room` is 100. Each sidecar's own bucket holds 150.
 //
 //   A reports a share of 80           brought  80   refilled  0   charged  0
 //   B reports a share of 70           brought 150   refilled  0   charged 50

@@ -5,7 +5,8 @@
 //
 // That holds because the earlier owner kept all equal allowances within 1/2. This one does too: it gives no part of
 // `missingEqual` to another sidecar. A sidecar without an equal allowance never gets one by use. So once the whole half
-// is reported, no missing sidecar has any allowance.
+// is reported, no missing sidecar has any allowance. The half that is divided by use is bounded alike, for each key.
+// Only while no sidecar has reported an allowance is the bound 1/2 × `missingFraction`, which is a guess after a timeout.
 //
 // Example: A, B, C and D had 1/8 each, and D is disconnected when the owner changes.
 //
@@ -242,7 +243,7 @@ export class LimitShares {
   #boundOutage(silentMs: number, nowMs: number): void {
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
-    // Allow for the report's time in transit, and for shares that expired a little earlier.
+    // The margin of one validity covers the report's time in transit, and answers that expired a little earlier.
     this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.validityMs);
   }
 }

@@ -2,6 +2,8 @@
 // reserve requests to `ReserveHandler`, and reports about shares to `ShardShares` and `SlotLeases`. Invariants:
 // - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
 // - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
+//
+// For a change of owner, read takeover.ts, limit-shares.ts, bucket-shares.ts and free-units.ts, in that order.
 
 import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import { Decider } from '../../decide/decider.ts';
@@ -193,6 +195,7 @@ export class ShardOwner {
     const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
     if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
     if (this.#supportsShares && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
+    // A sidecar's first report lists all its allowances and shares. With `toldRunning`, its running calls are known too.
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.take(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);

@@ -305,7 +305,8 @@ export class ShardShares {
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
-    // Only the first rules can have allowances from an earlier owner.
+    // Later rules count as new. Otherwise one missing sidecar would block every new limit. A rule that was removed
+    // before the takeover and is added again is not new: docs/kubernetes/guarantees.md lists that exception.
     const hasMissing = this.#limits === undefined && this.#owner.takeover.hasMissing;
     for (const [id, limitShares] of this.#limits ?? []) this.#retired.set(id, limitShares);
     const limits = new Map<string, LimitShares>();

@@ -30,7 +30,8 @@ export function leasable(limit: SharedLimit, left: number): number {
 
 /**
  * The most units that sidecars with this `allowance` can hold, beside the whole units that they refilled while
- * disconnected for this long. Under a fast rate they may have filled their buckets before that time.
+ * disconnected for this long. Under a fast rate they may have filled their buckets before that time. An answer that
+ * lowers an allowance lowers the share with it, so no sidecar has a share beyond the allowance that it applied.
  */
 export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
   const refilled = refilledIn(limit, disconnectedMs);

@@ -14,7 +14,7 @@ import type { OwnerTuning } from './tuning.ts';
 /** How an ownership begins. */
 export type OwnerStart = {
   readonly shard: number;
-  /** Higher than that of any earlier owner. */
+  /** Higher than that of any earlier owner. Those have stopped replying: see operator/shards/owned-shard.ts. */
   readonly epoch: number;
   /** The shard has never had an owner, so every bucket is full. */
   readonly isFirst: boolean;
@@ -22,7 +22,10 @@ export type OwnerStart = {
   readonly saved: readonly UseRecord[];
   /** All other use, if the previous owner ended gracefully. Buckets that are not listed are full. */
   readonly handedOver?: readonly UseRecord[] | undefined;
-  /** Sidecars that may still run calls that an earlier owner granted. */
+  /**
+   * Every sidecar that may have an allowance, a share or a running call from an earlier owner. A sidecar is registered
+   * in etcd before any owner reads its reports: see operator/sidecars/sidecar-register.ts.
+   */
   readonly expected: ReadonlySet<string>;
   /** The owner may lease shares, because every replica supports them. */
   readonly supportsShares?: boolean;
@@ -47,7 +50,11 @@ const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 export class Takeover {
   /** The use that the buckets start with. */
   readonly past: Past;
-  /** By this time all grants of earlier owners are used or expired. The new owner grants nothing before it. */
+  /**
+   * By this time all grants of earlier owners are used or expired. The new owner grants no reserve request
+   * before it. It may lease shares of rates and budgets, since its levels already account for those grants: they were
+   * saved, or had expired before the handover, or the bucket starts empty.
+   */
   readonly grantsFromMs: number;
   /** From this time on, the owner knows the use of every bucket. */
   readonly knowsAllFromMs: number;

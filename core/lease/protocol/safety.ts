@@ -2,7 +2,7 @@
 // other's values, so changing one changes the protocol. Constants that only affect speed, fairness or how fully a limit
 // is used are in owner/tuning.ts and sidecar/tuning.ts. Times are whole monotonic milliseconds.
 
-// ---- Clocks. Each end measures a timeout with its own clock, and it must end later at the owner. ----
+// ---- Clocks. Each end measures a timeout with its own clock. A grant must expire later at the owner. ----
 
 /** The largest drift between two clocks: 0.1 % each. Crystals drift by a tenth of that, and NTP slews by half of it. */
 const CLOCK_DRIFT = 2e-3;

@@ -38,7 +38,7 @@ export type AllowanceAnswer = {
 /** A report of the equal allowance. It applies to every bucket of a rate, used or not. */
 export type EqualAllowanceReport = AllowanceReport & {
   readonly rule: string;
-  /** `silentMs` of the last answer, plus the time since then. */
+  /** A bound on the longest outage of any sidecar: `silentMs` of the last answer, plus the time since then. */
   readonly silentMs: number;
   /** The most that an earlier process of this sidecar spent from any one bucket while it was disconnected. */
   readonly spentBefore: number;

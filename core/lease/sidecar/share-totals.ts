@@ -7,7 +7,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 /** Amounts are as in ShareReport. `level` is what the share holds now. */
 export class ShareTotals {
-  leased = 0;
+  leasedTotal = 0;
   returned = 0;
   refilled = 0;
   refunded = 0;
@@ -45,7 +45,7 @@ export class ShareTotals {
   }
 
   spentUnknown(level: number): number {
-    return Math.max(0, this.leased - this.returned - level - (this.#known ? spentOf(this.#known) : 0));
+    return Math.max(0, this.leasedTotal - this.returned - level - (this.#known ? spentOf(this.#known) : 0));
   }
 
   /** Has the share been spent from, returned or refunded since the last report? */
@@ -53,7 +53,7 @@ export class ShareTotals {
     const last = this.#last;
     return (
       last === undefined ||
-      this.leased - level !== last.leasedTotal - last.level ||
+      this.leasedTotal - level !== last.leasedTotal - last.level ||
       this.refunded !== last.refunded
     );
   }
@@ -73,7 +73,7 @@ export class ShareTotals {
     return {
       seq: this.seq + 1,
       level,
-      leasedTotal: this.leased,
+      leasedTotal: this.leasedTotal,
       returned: this.returned,
       refilled: this.refilled,
       refilledKnown: this.#known?.refilled ?? 0,

@@ -1,7 +1,7 @@
 // A sidecar's share of one bucket. The units are in the sidecar's own bucket, so the engine charges them atomically
 // with the call's other limits. While the sidecar is connected:
 //
-//   level = leased + refilled - returned - refunded - what its calls have been charged
+//   level = leasedTotal + refilled - returned - refunded - what its calls have been charged
 //
 // Once the owner's answers have expired, the bucket refills at the fallback allowance, up to allowance × burst. When the
 // sidecar reconnects it adds that refill to `refilled`, but at most one such bucket. The limit has made up for anything
@@ -9,10 +9,10 @@
 //
 // Example: 600 a minute, an allowance of 0.25, and answers that are valid for 10 s.
 //
-//    0 s   the owner leases 100, and calls use 70       level 30   leased 100   refilled  0
+//    0 s   the owner leases 100, and calls use 70       level 30   leasedTotal 100   refilled  0
 //   10 s   the answer expires                           level 30
 //   30 s   20 s at 2.5 a second, and calls use 60       level 20
-//   30 s   an owner answers                             level 20   leased 100   refilled 50
+//   30 s   an owner answers                             level 20   leasedTotal 100   refilled 50
 //
 // Further invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
 // - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
@@ -212,9 +212,9 @@ export class Share {
     if (!this.byUse.take(answer, nowMs)) return;
     this.reconnect(nowMs);
     if (!this.#hasBucket) this.#setBucket(0, this.#limit.burst, nowMs);
-    this.#add(answer.leasedTotal - this.totals.leased);
+    this.#add(answer.leasedTotal - this.totals.leasedTotal);
     this.#answer = answer;
-    this.totals.leased = answer.leasedTotal;
+    this.totals.leasedTotal = answer.leasedTotal;
     this.#periodEndMs = answer.periodEndMs;
     this.hasOwed = false;
     if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
@@ -301,7 +301,7 @@ export class Share {
     this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
-    this.totals.leased = saved.level + (isBudget ? saved.spent : 0);
+    this.totals.leasedTotal = saved.level + (isBudget ? saved.spent : 0);
     this.totals.refilled = isBudget ? 0 : saved.spent;
     this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
     this.#setBucket(0, burst + this.#frozen, nowMs);

@@ -153,13 +153,13 @@ export class Auditor {
   }
 
   #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {
-    const { leased, refilled, returned, refunded } = share.totals;
+    const { leasedTotal, refilled, returned, refunded } = share.totals;
     const level = sidecar.levelOf(share);
     const charged = seen.meter.charged.get(sidecar) ?? 0;
     const isConnected = !share.isAlone && !this.#isEdited && level !== undefined;
-    const balance = isConnected ? leased + refilled - returned - refunded - charged - level : undefined;
+    const balance = isConnected ? leasedTotal + refilled - returned - refunded - charged - level : undefined;
     if (balance !== undefined && seen.balance !== undefined) {
-      const equation = 'share.ts: level = leased + refilled - returned - refunded - charged';
+      const equation = 'share.ts: level = leasedTotal + refilled - returned - refunded - charged';
       assertAtMost(equation, seen.balance, balance);
       assertAtMost(equation, balance, seen.balance + this.#refunded);
     }
