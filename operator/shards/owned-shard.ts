@@ -5,9 +5,9 @@ import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
+import type { BudgetShares } from '../../core/lease/owner/hourly-use.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
-import type { BudgetShares } from '../../core/lease/owner/share-size.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { OWNER_TUNING } from '../../core/lease/owner/tuning.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';

@@ -16,13 +16,14 @@
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { BUDGET_MARGIN_MS, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import { type ShareAnswer, type ShareReport, spentOf } from '../protocol/share-messages.ts';
-import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
+import { mostHeld, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 import { FadingSum } from './fading-sum.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { isResumed, type SidecarDeath } from './held-share.ts';
+import { HourlyUse } from './hourly-use.ts';
 import { Inheritance } from './inheritance.ts';
 import {
   type BucketOutlook,
@@ -34,7 +35,6 @@ import {
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import { Overlap } from './overlap.ts';
-import { mostHeld, toHourlyUse } from './share-size.ts';
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
@@ -324,10 +324,12 @@ export class BucketShares implements BucketStatus {
   /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
   #openAccount(id: string, report: ShareReport, nowMs: number): ShareAccount {
     const { owner, isSizedByUse, allowances: equalAllowances } = this.limitShares;
+    const held = Math.max(0, report.level);
+    const usage = { held: held + report.spentUnknown, used: spentOf(report) - report.refunded };
     const account = {
       id,
       recentUse: new FadingSum(),
-      hourlyUse: isSizedByUse ? toHourlyUse(report, owner.tuning.budgets, nowMs) : undefined,
+      hourlyUse: isSizedByUse ? new HourlyUse(usage, owner.tuning.budgets, nowMs) : undefined,
       // So `#applyReport` charges the refilled units that no earlier owner has acknowledged.
       report: { ...report, refilled: report.refilledKnown },
       leasedTotal: report.leasedTotal,
@@ -337,7 +339,6 @@ export class BucketShares implements BucketStatus {
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
-    const held = Math.max(0, report.level);
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
     this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
     this.#setLeased(account, held);

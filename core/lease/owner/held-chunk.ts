@@ -54,7 +54,7 @@ export class HeldChunk {
     this.#usedAtMs = nowMs;
     const level = context.tables.buckets.levelOf(slot) + this.#shares;
     this.#use = new HourlyUse(
-      { hourly: SLACK * Math.max(0, level), used: this.#counted },
+      { held: Math.max(0, level), used: this.#counted },
       context.tuning.budgets,
       nowMs,
     );

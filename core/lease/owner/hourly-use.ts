@@ -6,6 +6,13 @@ import { HOUR_MS } from '../../history/hour-sum.ts';
 import { SLACK } from '../protocol/safety.ts';
 import type { OwnerTuning } from './tuning.ts';
 
+/**
+ * How shares of budgets are sized. `large`: by the sidecar's fraction of the leasable units. `by-use`: the same, but
+ * at most `HourlyUse.largestShare`.
+ */
+export const BUDGET_SHARES = ['by-use', 'large'] as const;
+export type BudgetShares = (typeof BUDGET_SHARES)[number];
+
 /** All units that were used before `atMs`. */
 type Mark = { readonly atMs: number; readonly total: number };
 
@@ -17,15 +24,16 @@ export class HourlyUse {
   #total = 0;
 
   /**
-   * Continues where an earlier owner left off, which had measured `hourly` units of a sidecar that has `used` so many
-   * in all. They count as used evenly until now. Both are 0 for a new sidecar.
+   * Continues where an earlier owner left off. It had sized the holder's `held` units by an hour of usage, and the holder
+   * has `used` so many in all. They count as used evenly until now. Both are 0 for a new holder.
    */
   constructor(
-    { hourly, used }: { readonly hourly: number; readonly used: number },
+    { held, used }: { readonly held: number; readonly used: number },
     tuning: OwnerTuning['budgets'],
     nowMs: number,
   ) {
     this.#tuning = tuning;
+    const hourly = SLACK * held;
     const units = Math.min(hourly, used);
     const ageMs = units > 0 ? (HOUR_MS * units) / hourly : 0;
     this.#sinceMs = nowMs - ageMs;

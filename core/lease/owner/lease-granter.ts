@@ -7,7 +7,7 @@
 import type { Call } from '../../call/call.ts';
 import { HALF_OF_RATE } from '../protocol/safety.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
-import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
+import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import type { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
@@ -17,7 +17,6 @@ import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
-import { leasable } from './share-size.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /** For an answer that denies no calls in advance. */

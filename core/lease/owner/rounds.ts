@@ -2,8 +2,7 @@
 // when the bucket will have refilled for it. So it gets one or two reports a second from each, not one per call.
 // Invariant: rounds only delay requests and leases, each wait by `maxDeniedMs` at most. They add no units.
 
-import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { leasable } from './share-size.ts';
+import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /** A sidecar that has had its round, and the current status of the bucket. */

@@ -8,7 +8,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import type { ChunkRole } from '../protocol/chunk-messages.ts';
 import { atOwnerMs, GRANT_MEMORY_MS, REPORT_TIMEOUT_MS } from '../protocol/safety.ts';
 import type { HeldShare } from './held-share.ts';
-import type { BudgetShares } from './share-size.ts';
+import type { BudgetShares } from './hourly-use.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /** How an ownership begins. */

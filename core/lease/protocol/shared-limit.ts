@@ -1,10 +1,21 @@
-// Which limits can be leased as shares. Invariant: owner and sidecar derive the same numbers, from the rule alone.
+// Which limits can be leased as shares, and how much of them.
+// Invariant: owner and sidecar derive the same numbers, from the rule alone.
 
 import { SLOW_MS } from '../../key/durable-use.ts';
 import { largestOf, variantsOf } from '../../key/overrides.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { FailureMode } from '../../policy/policy.ts';
-import { BUDGET_FILL_MS, MAX_VALIDITY_MS, MIN_VALIDITY_MS } from './safety.ts';
+import {
+  BUDGET_FILL_MS,
+  LEASED_FRACTION,
+  LEASED_REFILL_MS,
+  MAX_VALIDITY_MS,
+  MIN_VALIDITY_MS,
+  ROUNDING,
+  SLACK,
+  SMALL_LEASED_FRACTION,
+  UNREPORTED_FRACTION,
+} from './safety.ts';
 
 /** A rate or a budget. */
 export type SharedLimit = {
@@ -72,4 +83,26 @@ export function scaleOf({ burst, perMs }: SharedLimit, widest: SharedLimit): num
 /** Units that an empty bucket holds after this time. */
 export function refilledIn({ burst, perMs }: SharedLimit, ms: number): number {
   return ms > 0 && perMs > 0 ? Math.min(burst, perMs * ms) : 0;
+}
+
+/** The units that all sidecars together should hold if `left` units are unspent. */
+export function leasable(limit: SharedLimit, left: number): number {
+  if (limit.isBudget) return SMALL_LEASED_FRACTION * left;
+  const small = SMALL_LEASED_FRACTION * limit.burst;
+  if (!limit.isSlow) return Math.max(LEASED_FRACTION * left, small);
+  return Math.min(small, Math.max(limit.burst * UNREPORTED_FRACTION, refilledIn(limit, LEASED_REFILL_MS)));
+}
+
+/**
+ * The most units that sidecars with this `allowance` can hold, beside the whole units that they refilled while
+ * disconnected for this long. Under a fast rate they may have filled their buckets before that time. Each sidecar
+ * keeps within this bound (`Share.returnExcess`), so a new owner can assume it for the missing ones.
+ */
+export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
+  const refilled = refilledIn(limit, disconnectedMs);
+  const most = limit.isSlow
+    ? Math.min(limit.burst, refilled + SLACK * leasable(limit, limit.burst))
+    : limit.burst;
+  // Rounded together: two fractions that are dropped separately can add up to a unit.
+  return Math.floor(allowance * most + ROUNDING) - Math.floor(allowance * refilled);
 }

@@ -205,6 +205,7 @@ export class ShareHolder {
       const equal = this.#limits.get(answer.rule);
       if (equal?.take(answer, nowMs)) this.#reconnect(equal, nowMs);
     }
+    for (const share of this.#shares.values()) share.returnExcess(nowMs);
     for (const { bucket } of shares) this.#forget(this.#shares.get(bucket), nowMs);
     for (const equal of this.equalAllowances) if (equal.isSettling && this.#isSettled(equal)) equal.settled();
     this.#checkDue(nowMs);

@@ -29,7 +29,7 @@ import type { Standings } from '../../view/standing.ts';
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import type { BucketOfCall, ShareAnswer, ShareReport } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
+import { mostHeld, type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { type AllowanceContext, FallbackAllowance } from './fallback-allowance.ts';
 import {
@@ -226,6 +226,13 @@ export class Share {
     if (returned > 0 && (answer.share === 0 || this.#limit.isSlow)) this.#hurry();
     this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.totals.backUnknown);
     this.#expect();
+  }
+
+  /** Returns what exceeds the most that a new owner would assume for this allowance. Call it after each reply. */
+  returnExcess(nowMs: number): void {
+    if (this.#limit.isBudget || this.#fallback !== undefined) return;
+    const most = mostHeld(this.#limit, this.#allowance, 0);
+    if (this.levelAt(nowMs) > most) this.#giveBack(most, nowMs);
   }
 
   /** Ends the fallback, because an owner has answered. The bucket stops refilling by itself. */

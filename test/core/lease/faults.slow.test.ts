@@ -103,6 +103,26 @@ it.each([
   expect(excessOf(RATE, world.calls)).toBe(0);
 });
 
+it.each([
+  800, 1_600,
+])('a share falls with its allowance, since a new owner assumes no more (%i ms before)', (ms) => {
+  const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
+  for (let round = 0; round < 10; round++) {
+    world.call(0);
+    burst(world, 1, 10, 3_000);
+  }
+  world.run(ms);
+  for (let at = 2; at < 10; at++) world.start(at, undefined);
+  world.run(600);
+  world.cutOff(0);
+  world.stopOwner();
+  world.startOwner();
+  burst(world, 1, 1, 7_500);
+  for (const at of [0, 1]) burst(world, at, 600, 600);
+  expect(world.auditor.exception).toBeUndefined();
+  expect(excessOf(RATE, world.calls)).toBe(0);
+});
+
 // test/models/share.pml leaves this out: there a sidecar holds no more than its allowance can save up.
 it.each([
   1, 2, 3,
