@@ -196,7 +196,9 @@ export class LimitShares {
   }
 
   /** Lowers the fraction of the limit that is assumed for missing sidecars. See `Takeover.missingFraction`. */
-  lowerMissingFraction(fraction: number): void {
+  lowerMissingFraction(reported: number, nowMs: number): void {
+    if (!this.owner.takeover.hasMissing) return;
+    const fraction = this.owner.takeover.missingFraction(this.#rule, reported, nowMs);
     this.#isChanged ||= fraction < this.missingFraction;
     this.missingFraction = Math.min(this.missingFraction, fraction);
   }

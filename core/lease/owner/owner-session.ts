@@ -30,8 +30,8 @@ export class OwnerSession {
   /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
   #holdsMs = 0;
-  #answers: ReserveReply[] = [];
-  #ended: number[] = [];
+  readonly #answers: ReserveReply[] = [];
+  readonly #ended: number[] = [];
   /** Ends to acknowledge once their use is saved, with the buckets that the calls used. */
   readonly #unsavedEnds = new Map<number, Chain>();
 
@@ -93,21 +93,15 @@ export class OwnerSession {
     findShares: (sidecar: string) => ShareAnswers | undefined,
   ): OwnerReply | undefined {
     if (this.#unsavedEnds.size === 0) this.#pending.delete(this);
-    const [mustAdopt, mustSendShares, answers, ended] = [
-      this.#mustAdopt,
-      this.#mustSendShares,
-      this.#answers,
-      this.#ended,
-    ];
-    if (!mustAdopt && !mustSendShares && answers.length + ended.length === 0) return undefined;
-    const shares = mustSendShares && !mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
+    const hasReplies = this.#answers.length + this.#ended.length > 0;
+    if (!this.#mustAdopt && !this.#mustSendShares && !hasReplies) return undefined;
+    const shares = this.#mustSendShares && !this.#mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
     if (shares === undefined) this.#pending.add(this);
-    if (shares === undefined && answers.length + ended.length === 0) return undefined;
+    if (shares === undefined && !hasReplies) return undefined;
+    const inReplyTo = this.#mustAdopt ? 0 : this.seq;
     this.#mustAdopt = false;
     this.#mustSendShares = shares === undefined;
-    this.#answers = [];
-    this.#ended = [];
-    const inReplyTo = mustAdopt ? 0 : this.seq;
+    const [answers, ended] = [this.#answers.splice(0), this.#ended.splice(0)];
     const extra = { ...(shares ?? NO_SHARE_ANSWERS), ...this.#takeHold() };
     return { ...from, session: this.number, inReplyTo, answers, ended, ...extra };
   }

@@ -3,7 +3,7 @@
 // - No new call is granted before the owner has the sidecar's policies, and the grants of earlier owners have expired.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
-import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
+import type { Decision, Woken } from '../../decide/decision.ts';
 import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
@@ -58,13 +58,13 @@ export class ReserveHandler {
     nowMs: number,
   ): void {
     for (const id of decided) {
-      session.requests.forgetDenial(id);
-      this.#owner.grants.release(session.requests.find(id), nowMs);
+      session.requests.denied.delete(id);
+      this.#owner.grants.release(session.requests.open.get(id), nowMs);
     }
     session.requests.forgetBelow(endedBelow);
     for (const request of asks) if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
     for (const { id, usedSoFar, held } of topUps) {
-      const state = session.requests.find(id)?.state;
+      const state = session.requests.open.get(id)?.state;
       if (state?.kind === 'granted') this.#owner.decider.topUp(state.reservation, usedSoFar, nowMs, held);
     }
     for (const { id, used } of ends) this.#end(session, id, used, nowMs);
@@ -133,12 +133,12 @@ export class ReserveHandler {
 
   #receive(sidecar: string, session: OwnerSession, request: ReserveRequest, nowMs: number): void {
     // The reply may have been lost, so send it again.
-    const denial = session.requests.denialOf(request.id);
+    const denial = session.requests.denied.get(request.id);
     if (denial !== undefined) {
       session.answer(denial);
       return;
     }
-    const known = session.requests.find(request.id);
+    const known = session.requests.open.get(request.id);
     if (known !== undefined) {
       const sent = this.#owner.grants.sentGrantOf(known);
       if (sent !== undefined) session.answer(sent);
@@ -152,7 +152,7 @@ export class ReserveHandler {
       state: { kind: 'early' },
       isWithheld: false,
     };
-    session.requests.add(open);
+    session.requests.open.set(request.id, open);
     if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
     else this.#early.add(open);
   }
@@ -269,13 +269,13 @@ export class ReserveHandler {
   }
 
   #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
-    const final = toFinal(decision);
-    if (final.kind === 'deny') {
-      this.#deny(open, final.denial, nowMs);
+    if (decision.kind === 'needs-owner') throw new Error('an owner tried to reserve at another owner');
+    if (decision.kind === 'deny') {
+      this.#deny(open, decision.denial, nowMs);
       return;
     }
     this.#owner.shares.granted(toRequestedCall(open), nowMs);
-    this.#owner.grants.add(open, final, nowMs);
+    this.#owner.grants.add(open, decision, nowMs);
   }
 
   /** Undoes the decision on a held request. It is decided again, with its sidecar's new policies or a larger chunk. */
@@ -299,7 +299,7 @@ export class ReserveHandler {
   }
 
   #end(session: OwnerSession, id: number, used: readonly number[] | undefined, nowMs: number): void {
-    const open = session.requests.find(id);
+    const open = session.requests.open.get(id);
     session.requests.end(id);
     if (open !== undefined) this.close(open, used, nowMs);
     session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
@@ -324,10 +324,4 @@ function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['we
 
 function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): CallAtOwner {
   return { sidecar, rules, call: toWholeCall(call), cost };
-}
-
-function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
-  if (decision.kind === 'needs-owner')
-    throw new Error('the decider of an owner tried to reserve at another owner');
-  return decision;
 }

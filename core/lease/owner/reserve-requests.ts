@@ -46,24 +46,20 @@ export const MAX_OPEN_REQUESTS = 2 * MAX_HELD + 16_384;
 
 /** The reserve requests of one sidecar. */
 export class ReserveRequests {
-  readonly #open = new Map<number, OpenRequest>();
-  /** Denials that the sidecar may not have received. */
-  readonly #denied = new Map<number, DeniedReply>();
-
-  /** The requests that have not ended. */
-  get open(): Iterable<OpenRequest> {
-    return this.#open.values();
-  }
+  /** The requests that have not ended, by id. */
+  readonly open = new Map<number, OpenRequest>();
+  /** The denials that the sidecar has not acknowledged, by id. */
+  readonly denied = new Map<number, DeniedReply>();
 
   /** True if the sidecar has so many requests that it must be broken. Further ones are then ignored. */
   get isFull(): boolean {
-    return this.#open.size + this.#denied.size >= MAX_OPEN_REQUESTS;
+    return this.open.size + this.denied.size >= MAX_OPEN_REQUESTS;
   }
 
   /** Granted and waiting requests, by rule. */
   get counts(): ReadonlyMap<string, RequestCount> {
     const counts = new Map<string, RequestCount>();
-    for (const { request, state } of this.#open.values()) {
+    for (const { request, state } of this.open.values()) {
       for (const rule of request.rules) {
         const { running, waiting } = counts.get(rule) ?? { running: 0, waiting: 0 };
         const isRunning = state.kind === 'granted';
@@ -73,38 +69,20 @@ export class ReserveRequests {
     return counts;
   }
 
-  find(id: number): OpenRequest | undefined {
-    return this.#open.get(id);
-  }
-
-  /** The denial of this request; undefined if there is none, or if the sidecar has acknowledged it. */
-  denialOf(id: number): DeniedReply | undefined {
-    return this.#denied.get(id);
-  }
-
-  /** Drops the denial of this request, if any, because the sidecar has received it. */
-  forgetDenial(id: number): void {
-    this.#denied.delete(id);
-  }
-
-  add(open: OpenRequest): void {
-    this.#open.set(open.request.id, open);
-  }
-
   /** Ends the request, and keeps the denial until the sidecar acknowledges it. */
   deny(answer: DeniedReply): void {
-    this.#open.delete(answer.id);
-    this.#denied.set(answer.id, answer);
+    this.open.delete(answer.id);
+    this.denied.set(answer.id, answer);
   }
 
   /** Forgets the request. The sidecar will not send it again. */
   end(id: number): void {
-    this.#open.delete(id);
-    this.#denied.delete(id);
+    this.open.delete(id);
+    this.denied.delete(id);
   }
 
   /** Drops the denials of all requests below `id`. The sidecar knows that those have ended. */
   forgetBelow(id: number): void {
-    for (const denied of this.#denied.keys()) if (denied < id) this.#denied.delete(denied);
+    for (const denied of this.denied.keys()) if (denied < id) this.denied.delete(denied);
   }
 }

@@ -224,7 +224,7 @@ export class ShardOwner {
     if (session === undefined) return;
     this.#sessions.delete(sidecar);
     this.#pending.delete(session);
-    for (const open of session.requests.open) this.#handler.close(open, undefined, nowMs);
+    for (const open of session.requests.open.values()) this.#handler.close(open, undefined, nowMs);
     this.#decideAndReply(nowMs);
   }
 
@@ -404,7 +404,7 @@ export class ShardOwner {
   /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
     for (const { lastSeenMs, requests } of this.#sessions.values()) {
-      for (const open of requests.open) this.#grants.renew(open, lastSeenMs, nowMs);
+      for (const open of requests.open.values()) this.#grants.renew(open, lastSeenMs, nowMs);
     }
   }
 

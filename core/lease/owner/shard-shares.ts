@@ -286,10 +286,7 @@ export class ShardShares {
     this.#sweptMs = nowMs;
     for (const limitShares of this.#limits?.values() ?? []) {
       limitShares.allowances.sweep(nowMs);
-      if (this.#owner.takeover.hasMissing)
-        limitShares.lowerMissingFraction(
-          this.#owner.takeover.missingFraction(limitShares.rule, reported, nowMs),
-        );
+      limitShares.lowerMissingFraction(reported, nowMs);
       this.#notifyChanged(limitShares);
     }
     for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);

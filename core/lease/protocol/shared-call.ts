@@ -20,31 +20,12 @@ export type SharedCall = Pick<
   | 'keys'
 >;
 
-/** Of the custom parts, only those in the `per` of `rules` are sent. */
-export function toSharedCall(
-  {
-    kind,
-    agentAlias,
-    toolNames,
-    pathTool,
-    isFromModel,
-    isWrapper,
-    method,
-    path,
-    inputTokens,
-    maxOutputTokens,
-    args,
-    actionParameters,
-    run,
-    subagent,
-    delegation,
-    payerRules,
-    keys,
-    ...rest
-  }: Call,
-  rules: readonly LimitRule[],
-): SharedCall {
-  return keys === undefined ? rest : { ...rest, keys: pickValues(keys, rules) };
+/** Copies only the fields of `SharedCall`. Of the custom parts, only those in the `per` of `rules` are sent. */
+export function toSharedCall(call: Call, rules: readonly LimitRule[]): SharedCall {
+  const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
+  const shared = { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod };
+  const keyed = call.keys === undefined ? shared : { ...shared, keys: pickValues(call.keys, rules) };
+  return call.podSession === true ? { ...keyed, podSession: true } : keyed;
 }
 
 function pickValues(keys: CustomValues, rules: readonly LimitRule[]): CustomValues {

@@ -23,7 +23,7 @@ type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
   /** No sidecar restarts, so no exception of the guarantees applies, and the auditor checks the whole run. */
   readonly withoutRestarts?: boolean;
   /** Called before each fault. */
-  readonly meddle?: (world: SharedWorld) => void;
+  readonly meddle?: ((world: SharedWorld) => void) | undefined;
 };
 
 /** Every sidecar spends what it can of one key. The limit then has nothing to spare that could hide an extra unit. */

@@ -37,7 +37,7 @@ function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMa
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<Slot, number>();
   for (const { requests } of sessions.values())
-    for (const { state, request, isWithheld } of requests.open) {
+    for (const { state, request, isWithheld } of requests.open.values()) {
       if (state.kind !== 'granted') continue;
       for (const [at, slot] of state.chain.slots.entries()) {
         const cost = request.cost[state.chain.chargeAt[at] as number] as number;

@@ -25,12 +25,12 @@ it('a call gives back no more than its limit would still have, had it cost less 
   fc.assert(
     fc.property(steps, (calls) => {
       const [charged, true_] = [new Bucket(), new Bucket()];
-      const headroom = new Headroom(60_000, 0);
+      const headroom = new Headroom(60_000, 64, 0);
       const ends: { atMs: number; sinceMs: number; unused: number }[] = [];
       const refill = (nowMs: number): void => {
         charged.refill(nowMs);
         true_.refill(nowMs);
-        headroom.note(BURST - charged.level, nowMs);
+        headroom.record(BURST - charged.level, nowMs);
       };
       const settleUntil = (nowMs: number): void => {
         for (const end of ends.sort((a, b) => a.atMs - b.atMs).filter(({ atMs }) => atMs <= nowMs)) {
@@ -57,16 +57,16 @@ it('a call gives back no more than its limit would still have, had it cost less 
 });
 
 it('it gives back all while the bucket was never full', () => {
-  const headroom = new Headroom(60_000, 0);
-  headroom.note(80, 1_000);
-  headroom.note(50, 2_000);
+  const headroom = new Headroom(60_000, 64, 0);
+  headroom.record(80, 1_000);
+  headroom.record(50, 2_000);
   expect(headroom.refund(30, 1_000)).toBe(30);
   expect(headroom.refund(30, 1_000)).toBe(20);
   expect(headroom.refund(30, 1_000)).toBe(0);
 });
 
 it('it gives back nothing after so long a time that nobody remembers', () => {
-  const headroom = new Headroom(60_000, 0);
-  headroom.note(50, 70_000);
+  const headroom = new Headroom(60_000, 64, 0);
+  headroom.record(50, 70_000);
   expect(headroom.refund(30, 1_000)).toBe(0);
 });
