@@ -24,11 +24,7 @@ export const FOCUS_GROUPS: readonly ReportGroup[] = [
 /** `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
 export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
   const known = new Map<string, readonly string[]>();
-  const boundsOf = (label: string): readonly string[] => {
-    const bounds = known.get(label) ?? toBounds(label, now);
-    known.set(label, bounds);
-    return bounds;
-  };
+  const boundsOf = (label: string) => known.getOrInsertComputed(label, () => toBounds(label, now));
   const charges = rows
     .filter(
       ({ amounts }) => amounts.calls + amounts.inputTokens + amounts.outputTokens + amounts.spendMicros > 0,

@@ -106,12 +106,8 @@ function editServers(text: string, format: ConfigFormat, edit: (server: Server) 
 function findServers(
   values: readonly ConfigValue[],
 ): (Omit<Server, 'command'> & { command: ConfigValue | undefined })[] {
-  const fieldsByServer = new Map<string, ConfigValue[]>();
-  for (const value of values) {
-    if (!SERVER_FIELD.test(value.path.join('\n'))) continue;
-    const server = value.path.slice(0, -1).join('\n');
-    fieldsByServer.set(server, [...(fieldsByServer.get(server) ?? []), value]);
-  }
+  const serverFields = values.filter(({ path }) => SERVER_FIELD.test(path.join('\n')));
+  const fieldsByServer = Map.groupBy(serverFields, ({ path }) => path.slice(0, -1).join('\n'));
   return [...fieldsByServer.values()].map((fields) => {
     const [command, args] = ['command', 'args'].map((key) =>
       fields.findLast(({ path }) => path.at(-1) === key),

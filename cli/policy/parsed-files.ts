@@ -43,9 +43,8 @@ export class ParsedFiles {
     const clashing = new Set<PolicyFile>();
     for (const file of files)
       for (const identity of this.#known.get(file)?.identities ?? []) {
-        const first = firstFiles.get(identity);
-        if (first === undefined) firstFiles.set(identity, file);
-        else if (first !== file) clashing.add(first).add(file);
+        const first = firstFiles.getOrInsert(identity, file);
+        if (first !== file) clashing.add(first).add(file);
       }
     return clashing;
   }

@@ -219,9 +219,7 @@ function characterFindings(nodes: Nodes): YamlFinding[] {
     const at = span[0] + offset;
     const place = placeOf(at);
     if (place === 'prose' && !NOT_IN_PROSE.test(text.charAt(at))) continue;
-    const first = found.get(place + description) ?? { at, count: 0, place, description };
-    first.count += 1;
-    found.set(place + description, first);
+    found.getOrInsert(place + description, { at, count: 0, place, description }).count += 1;
   }
   return [...found.values()].map(({ at, count, place, description }) => {
     const { line } = positionAt(at);

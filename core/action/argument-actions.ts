@@ -90,9 +90,5 @@ export function textsOf(values: readonly unknown[]): string[] {
 /** Memoizes by arguments, because each action of each policy checks the same ones. */
 function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
   const known = new WeakMap<Arguments, readonly RestrictedAction[]>();
-  return (args) => {
-    const actions = known.get(args) ?? actionsOf(args);
-    known.set(args, actions);
-    return actions;
-  };
+  return (args) => known.getOrInsertComputed(args, actionsOf);
 }

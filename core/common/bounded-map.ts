@@ -40,6 +40,17 @@ export class BoundedMap<Value extends NonNullable<unknown>, Key = string> extend
     this.set(key, value);
   }
 
+  // The inherited versions of these two do not call `set`, so they would ignore the bound.
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: Key, create: (key: Key) => Value): Value {
+    const value = this.get(key) ?? create(key);
+    this.set(key, value);
+    return value;
+  }
+
   override delete(key: Key): boolean {
     this.#weight -= this.#weightAt(key);
     return super.delete(key);

@@ -75,9 +75,7 @@ function bucketsOf(models: readonly LimitedModel[]): Bucket[] {
       // The requested model already stands for an unknown one in a limit that does not select by model.
       if (isUnknown(each) && rule.match.models === undefined && rule.match.when === undefined) continue;
       const id = bucketIdOf(rule, each.call);
-      const bucket = buckets.get(id) ?? { id, rule, models: [] };
-      bucket.models.push(each);
-      buckets.set(id, bucket);
+      buckets.getOrInsert(id, { id, rule, models: [] }).models.push(each);
     }
   return [...buckets.values()];
 }

@@ -113,9 +113,7 @@ function* toGroups(sums: readonly HourSum[], givenUp: Parts): Generator<undefine
   for (const [at, sum] of sums.entries()) {
     let key = String(Math.floor(sum.hourMs / spanMs));
     for (const name of names) key += `\n${sum[name]}`;
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [sum]);
-    else group.push(sum);
+    groups.getOrInsert(key, []).push(sum);
     if (at % STEP === STEP - 1) yield;
   }
   return [...groups.values()];

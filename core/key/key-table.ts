@@ -256,11 +256,7 @@ export class KeyTable {
   }
 
   #remember(earlier: readonly EarlierUse[]): void {
-    for (const each of earlier) {
-      const known = this.#earlier.get(each.use.ruleId);
-      if (known === undefined) this.#earlier.set(each.use.ruleId, [each]);
-      else known.push(each);
-    }
+    for (const each of earlier) this.#earlier.getOrInsert(each.use.ruleId, []).push(each);
   }
 
   #isFull(pool: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
@@ -458,7 +454,7 @@ class ReplacedRates {
     for (const id of ids) {
       const { limit, windowMs } = RATE_ID.exec(id)?.groups ?? {};
       if (limit === undefined) continue;
-      this.#byLimit.set(limit, [...(this.#byLimit.get(limit) ?? []), { id, windowMs: Number(windowMs) }]);
+      this.#byLimit.getOrInsert(limit, []).push({ id, windowMs: Number(windowMs) });
     }
   }
 

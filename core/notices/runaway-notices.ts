@@ -28,8 +28,7 @@ export class RunawayNotices {
   readonly #byNamespace = new Map<string, Map<string, Notice>>();
 
   add(namespace: string, { rule, agent, sentences }: RunawayReport, wallMs: number): void {
-    const notices = this.#byNamespace.get(namespace) ?? new Map<string, Notice>();
-    this.#byNamespace.set(namespace, notices);
+    const notices = this.#byNamespace.getOrInsertComputed(namespace, () => new Map<string, Notice>());
     const key = `${rule} ${agent}`;
     if (notices.size >= MAX_REPORTS && !notices.has(key)) return;
     notices.set(key, {

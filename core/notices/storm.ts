@@ -33,11 +33,7 @@ export function sumUpByNamespace(
   { words, wayOut }: { readonly words: string; readonly wayOut: string },
   wallMs: number,
 ): Notice[] {
-  const byNamespace = new Map<string | undefined, Notice[]>();
-  for (const notice of notices) {
-    const { namespace } = notice.labels;
-    if (byNamespace.get(namespace)?.push(notice) === undefined) byNamespace.set(namespace, [notice]);
-  }
+  const byNamespace = Map.groupBy(notices, ({ labels }) => labels.namespace);
   return [...byNamespace].flatMap(([namespace, all]): Notice[] => {
     const [first] = all;
     if (first === undefined) return [];

@@ -62,18 +62,15 @@ export class ShownLimits {
 
   #index(limit: ShownLimit): void {
     const { policy, name, key } = limit.row;
-    const named = this.#byName.get(toNameKey(policy, name)) ?? {
+    const named = this.#byName.getOrInsertComputed(toNameKey(policy, name), () => ({
       parts: Object.keys(key).filter((part) => DECISION_PARTS.includes(part) || isCustomPart(part)),
       keys: new Map<string, ShownLimit>(),
-    };
-    this.#byName.set(toNameKey(policy, name), named);
+    }));
     const values = named.parts.map((part) => key[part]).join('\n');
     if (!named.keys.has(values)) named.keys.set(values, limit);
     const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
-    for (const [part, value] of Object.entries({ ...key, ...owner })) {
-      const list = this.#byValue.get(toNameKey(part, value)) ?? [];
-      if (list.push(limit) === 1) this.#byValue.set(toNameKey(part, value), list);
-    }
+    for (const [part, value] of Object.entries({ ...key, ...owner }))
+      this.#byValue.getOrInsert(toNameKey(part, value), []).push(limit);
   }
 }
 
@@ -140,8 +137,7 @@ function createExpectation(agents: readonly AgentActivity[], { wallMs }: ViewerC
     const { timeZone = 'UTC' } = view;
     const { period, id, used, quota } = row;
     if (period === null) return limit;
-    const span = periods.get(period + timeZone) ?? periodAt({ period, timeZone }, wallMs);
-    periods.set(period + timeZone, span);
+    const span = periods.getOrInsertComputed(period + timeZone, () => periodAt({ period, timeZone }, wallMs));
     const endMs = trend.usedUpMs(id, { atMs: wallMs, used, quota }, span);
     const isUsed = active.has(toNameKey(namespace, row.key.agent ?? ''));
     const usedUpAt = endMs !== undefined && isUsed ? toIso(endMs) : null;

@@ -59,15 +59,14 @@ export function addPast(
 ): void {
   for (const { namespace, name, spent, guessed } of uses) {
     const place = toNameKey(namespace, name);
-    const row = rows.get(place) ?? {
+    const row = rows.getOrInsertComputed(place, () => ({
       namespace,
       name,
       days: [...NO_DAYS],
       month: 0,
       guessedInWeek: 0,
       guessedInMonth: 0,
-    };
-    rows.set(place, row);
+    }));
     if (day !== undefined) row.days[day] = spent;
     if (isInMonth) row.month += spent;
     if (day !== undefined && day >= WEEK_START) row.guessedInWeek += guessed;

@@ -58,11 +58,10 @@ function createPlaces(data: unknown): (path: Path) => number[] {
   const positionIn = (parent: unknown, key: string | number): number => {
     if (typeof key === 'number') return key;
     if (!isMap(parent)) return -1;
-    let positions = positionsOf.get(parent);
-    if (positions === undefined) {
-      positions = new Map(Object.keys(parent).map((name, position) => [name, position]));
-      positionsOf.set(parent, positions);
-    }
+    const positions = positionsOf.getOrInsertComputed(
+      parent,
+      () => new Map(Object.keys(parent).map((name, position) => [name, position])),
+    );
     return positions.get(key) ?? -1;
   };
   return (path) => path.map((key, depth) => positionIn(valueAt(data, path.slice(0, depth)), key));

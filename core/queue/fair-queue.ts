@@ -67,9 +67,7 @@ class Group<Item> {
 
   memberOf(name: string, weight: number): Group<Item> {
     this.members ??= new Map();
-    const member = this.members.get(name) ?? new Group(this, name, weight);
-    this.members.set(name, member);
-    return member;
+    return this.members.getOrInsertComputed(name, () => new Group(this, name, weight));
   }
 
   /** The start tag of a member that adds a call now. */

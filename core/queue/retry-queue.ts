@@ -39,8 +39,7 @@ export class RetryQueue {
    * it enough.
    */
   promise(slot: Slot, wanted: RetryRequest, nowMs: number): number {
-    const queue = this.#queues.get(slot) ?? new BucketQueue();
-    this.#queues.set(slot, queue);
+    const queue = this.#queues.getOrInsertComputed(slot, () => new BucketQueue());
     this.#counted(queue, () => queue.dropExpired(nowMs));
     const { callerHash, amount } = wanted;
     const promised = queue.byCaller.get(callerHash);

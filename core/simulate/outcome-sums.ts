@@ -116,18 +116,12 @@ function addHold(figures: Figures, heldMs: number): void {
 
 /** All rates of one limit share one set of figures. */
 function ofRule(row: Row, rule: LimitRule): Figures {
-  const known = row.byRule.get(rule);
-  if (known !== undefined) return known;
-  const figures = ofCause(row, causeOfRule(rule));
-  row.byRule.set(rule, figures);
-  return figures;
+  return row.byRule.getOrInsertComputed(rule, () => ofCause(row, causeOfRule(rule)));
 }
 
 function ofCause({ byCause }: Row, cause: OutcomeCause): Figures {
   const key = `${cause.policy}\n${cause.limit}`;
-  const figures = byCause.get(key) ?? { ...cause, ...createFigures() };
-  byCause.set(key, figures);
-  return figures;
+  return byCause.getOrInsertComputed(key, () => ({ ...cause, ...createFigures() }));
 }
 
 function createFigures(): Figures {

@@ -173,8 +173,7 @@ export class UseProfile {
       const amount = used[UNIT_INDEX[unit]] ?? 0;
       if (amount === 0) continue;
       const name = nameOf(kind, unit, windowMs);
-      const distribution = distributions.get(name) ?? new Distribution();
-      distributions.set(name, distribution);
+      const distribution = distributions.getOrInsertComputed(name, () => new Distribution());
       distribution.add(key, amount);
     }
   }

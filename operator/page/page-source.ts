@@ -87,8 +87,7 @@ function countSidecars(
   const all = { connected: 0, silent: 0, behind: 0 };
   const sidecarsIn = new Map<string, typeof all>();
   const count = (namespace: string, kind: keyof typeof all): void => {
-    const own = sidecarsIn.get(namespace) ?? { connected: 0, silent: 0, behind: 0 };
-    sidecarsIn.set(namespace, own);
+    const own = sidecarsIn.getOrInsert(namespace, { connected: 0, silent: 0, behind: 0 });
     own[kind] += 1;
     all[kind] += 1;
   };

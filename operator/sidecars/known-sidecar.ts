@@ -22,8 +22,12 @@ export function toKnownSidecars(
   const known = new Map<string, Sightings>();
   for (const [replica, sidecars] of registers) {
     for (const { lastSeenAtMs, ...sidecar } of sidecars) {
-      const seen = known.get(sidecar.instance) ?? { sidecar, listedBy: [], connectedTo: [], lastAtMs: 0 };
-      known.set(sidecar.instance, seen);
+      const seen = known.getOrInsert(sidecar.instance, {
+        sidecar,
+        listedBy: [],
+        connectedTo: [],
+        lastAtMs: 0,
+      });
       seen.listedBy.push(replica);
       if (lastSeenAtMs !== undefined) seen.lastAtMs = Math.max(seen.lastAtMs, lastSeenAtMs);
       else if (isMember(replica)) seen.connectedTo.push(replica);

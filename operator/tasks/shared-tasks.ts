@@ -187,8 +187,7 @@ class TaskIndex {
   /** Stores an entry; undefined deletes it. */
   set(key: string, entry: TaskEntry | undefined): void {
     const prefix = prefixOfKey(key);
-    const namespace: Namespace = this.#namespaces.get(prefix) ?? { entries: new Map(), bytes: 0 };
-    this.#namespaces.set(prefix, namespace);
+    const namespace = this.#namespaces.getOrInsertComputed(prefix, () => ({ entries: new Map(), bytes: 0 }));
     const before = namespace.entries.get(key);
     // A deleted result counts until its task is deleted, because it stays in etcd's history that long.
     const addedBytes = Math.abs(entry?.bodyBytes ?? 0) - Math.abs(before?.bodyBytes ?? 0);

@@ -69,8 +69,7 @@ export class DeniedCallers {
   /** Records that the caller was denied at `nowMs` and may retry at `dueMs`. */
   expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: DenialTimes): void {
     if (this.#remembered === MAX_REMEMBERED) this.#forgetAll();
-    const expected = this.#expectedByDigest.get(digest) ?? [];
-    this.#expectedByDigest.set(digest, expected);
+    const expected = this.#expectedByDigest.getOrInsert(digest, []);
     let at = expected.length;
     while (at > 0 && (expected[at - 1] as ExpectedCaller).dueMs > dueMs) at -= 1;
     expected.splice(at, 0, { caller, connection, deniedMs: nowMs, dueMs });

@@ -12,8 +12,7 @@ import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './polic
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
   readonly #watchers: readonly ResourceWatcher<PolicyResource>[];
-  readonly #first: Promise<void>;
-  #resolveFirst: () => void = () => undefined;
+  readonly #first = Promise.withResolvers<void>();
   #changed: ((load: PolicyLoad) => void) | undefined;
 
   /** `secrets`: as `Certificates.secrets`. */
@@ -24,9 +23,6 @@ export class ClusterPolicies implements PolicySource {
     secrets: () => readonly string[],
   ) {
     this.#deletions = deletions;
-    this.#first = new Promise((resolve) => {
-      this.#resolveFirst = resolve;
-    });
     const kinds = Object.keys(POLICY_PLURALS) as PolicyKind[];
     this.#watchers = kinds.map(
       (kind) =>
@@ -67,7 +63,7 @@ export class ClusterPolicies implements PolicySource {
 
   /** Resolves once both kinds are known. */
   async load(): Promise<PolicyLoad> {
-    await this.#first;
+    await this.#first.promise;
     return this.#read();
   }
 
@@ -93,7 +89,7 @@ export class ClusterPolicies implements PolicySource {
    */
   #notify(): void {
     if (!this.isSynced) return;
-    this.#resolveFirst();
+    this.#first.resolve();
     this.#changed?.(this.#read());
   }
 

@@ -46,8 +46,7 @@ async function readFamily(path: string, isWanted: SocketFilter): Promise<readonl
   const sockets: TcpSocket[] = [];
   const addresses = new Map<string, string>();
   const toEndpoint = (hex = '', port: number): TcpEndpoint => {
-    const address = addresses.get(hex) ?? decodeAddress(hex);
-    addresses.set(hex, address);
+    const address = addresses.getOrInsertComputed(hex, () => decodeAddress(hex));
     return { address, port };
   };
   for await (const lines of readWholeLines(path)) {

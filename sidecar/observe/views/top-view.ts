@@ -32,14 +32,8 @@ export function toAgentViews(
   rows: readonly UsageRow[],
   open: ReadonlyMap<string, OpenCount>,
 ): readonly AgentView[] {
-  const rowsOf = new Map<string, UsageRow[]>();
-  for (const agent of open.keys()) rowsOf.set(agent, []);
-  for (const row of rows) {
-    const known = rowsOf.get(row.agent);
-    if (known === undefined) rowsOf.set(row.agent, [row]);
-    else known.push(row);
-  }
-  return [...rowsOf.keys()].sort().map((agent) => {
+  const rowsOf = Map.groupBy(rows, ({ agent }) => agent);
+  return [...new Set([...open.keys(), ...rowsOf.keys()])].sort().map((agent) => {
     const count = open.get(agent);
     const sum = sumUsage(rowsOf.get(agent) ?? []);
     return { ...sum, agent, openCalls: count?.open ?? 0, heldNow: count?.held ?? 0 };

@@ -8,8 +8,7 @@ const searched = new Map<string, WeakMap<Run, boolean>>();
 
 /** `text` is a constant of the program, in ASCII. */
 export function hasText(body: Buffer, text: string): boolean {
-  const isInRun = searched.get(text) ?? new WeakMap<Run, boolean>();
-  searched.set(text, isInRun);
+  const isInRun = searched.getOrInsertComputed(text, () => new WeakMap<Run, boolean>());
   let from = 0;
   for (const { start, run } of runsOf(body)) {
     const end = start + run.bytes;

@@ -118,8 +118,7 @@ export class Prices {
   /** Learns the model of a deployment from an answer, and returns the last one that is known. */
   #servedModel(model: string, { served = model, seller }: PricedCall): string {
     if (seller?.billing !== 'deployment') return served;
-    const known = this.#deployments.get(seller) ?? new Map<string, string>();
-    this.#deployments.set(seller, known);
+    const known = this.#deployments.getOrInsertComputed(seller, () => new Map<string, string>());
     if (served !== model && served !== '')
       remember(known, model, served === ADA ? 'text-embedding-ada-002' : served);
     return known.get(model) ?? model;

@@ -16,6 +16,13 @@ it('a key that is set as the newest evicts no other if it is present, and is evi
   expect(Object.fromEntries(map)).toEqual({ a: 4, c: 5 });
 });
 
+it('getOrInsert and getOrInsertComputed keep an existing value, and respect the bound', () => {
+  const map = new BoundedMap<number>(2).set('a', 1);
+  expect([map.getOrInsert('a', 9), map.getOrInsert('b', 2), map.getOrInsert('c', 3)]).toEqual([1, 2, 3]);
+  expect([map.getOrInsertComputed('b', () => 9), map.getOrInsertComputed('d', () => 4)]).toEqual([2, 4]);
+  expect(Object.fromEntries(map)).toEqual({ c: 3, d: 4 });
+});
+
 const weighted = () => new BoundedMap<number>(10, (value) => value).set('a', 3).set('b', 3).set('c', 3);
 
 it.each([

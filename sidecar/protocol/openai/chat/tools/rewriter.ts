@@ -71,8 +71,7 @@ export class ChatRewriter extends CallRewriter {
     const index = numberOf(choice.index);
     const own = calls.filter((call) => call.index === index);
     const allowed = own.filter((call) => !notices.has(call)).map(({ part }) => part);
-    const message = this.#messages.get(index) ?? {};
-    this.#messages.set(index, message);
+    const message = this.#messages.getOrInsert(index, {});
     addMessage(message, mapOf(choice.message));
     for (const call of own) merge(message, { content: notices.get(call)?.text });
     this.#count(index, allowed.length);
