@@ -10,6 +10,7 @@ import {
   findBudgets,
   isNamed,
 } from '../../core/budgets/budget-search.ts';
+import { attempt } from '../../core/common/attempt.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { sendAction } from '../../lib/admin/client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -112,11 +113,7 @@ async function findRunning(
 }
 
 function realPathOf(folder: string): string {
-  try {
-    return realpathSync(folder);
-  } catch {
-    return folder;
-  }
+  return attempt(() => realpathSync(folder)) ?? folder;
 }
 
 function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): BudgetMatches {

@@ -2,18 +2,16 @@
 
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
 const MAX_TEXT_BYTES = 4 * 2 ** 20;
 
 /** The text of a regular file; '' if it cannot be read. Reading a named pipe would take its content from its owner. */
 export function readText(file: string): string {
-  try {
-    const stats = statSync(file);
-    return stats.isFile() && stats.size <= MAX_TEXT_BYTES ? readTextFileSync(file) : '';
-  } catch {
-    return '';
-  }
+  const stats = attempt(() => statSync(file));
+  if (!stats?.isFile() || stats.size > MAX_TEXT_BYTES) return '';
+  return attempt(() => readTextFileSync(file)) ?? '';
 }
 
 /** The file that a shell would run for this word; undefined if there is none. `path` is a list like PATH. */

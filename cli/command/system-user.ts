@@ -1,12 +1,9 @@
 // The name under which commands record what this user does.
 
 import { userInfo } from 'node:os';
+import { attempt } from '../../core/common/attempt.ts';
 
 /** The login name of this user, or the uid if it has no name, as in some containers. */
 export function systemUser(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return `uid ${process.getuid?.() ?? 'unknown'}`;
-  }
+  return attempt(() => userInfo().username) ?? `uid ${process.getuid?.() ?? 'unknown'}`;
 }

@@ -3,6 +3,7 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import type { ViewResponse } from '../../lib/admin/view-client.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
@@ -93,9 +94,5 @@ function listedIn(folder: string, prefix: string): LocalSidecar[] {
 }
 
 function orNone<Each>(list: () => Each[]): Each[] {
-  try {
-    return list();
-  } catch {
-    return [];
-  }
+  return attempt(list) ?? [];
 }

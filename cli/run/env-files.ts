@@ -2,6 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { parseEnv } from 'node:util';
+import { attempt } from '../../core/common/attempt.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { findAgent, packageScriptOf, withoutWrappers } from '../capture/started-program.ts';
@@ -36,13 +37,7 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
 
 /** The first env file that is a named pipe, as password managers create it. Only the command may read that. */
 export function findPipe(files: readonly EnvFile[]): string | undefined {
-  return files.find(({ path }) => {
-    try {
-      return statSync(path).isFIFO();
-    } catch {
-      return false;
-    }
-  })?.path;
+  return files.find(({ path }) => attempt(() => statSync(path))?.isFIFO())?.path;
 }
 
 /** Where the command sets its own proxy or CAs, as in `.env sets HTTPS_PROXY`; undefined if it does not. */

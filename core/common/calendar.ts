@@ -1,6 +1,8 @@
 // Calendar periods of budgets. A day has 23, 24 or 25 hours, and a week is an ISO week.
 // In some zones a clock change skips midnight once a year. The period then begins with the first moment after it.
 
+import { attempt } from './attempt.ts';
+
 /** The periods after which a budget resets. `Total` never resets. */
 export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
 export type PeriodName = (typeof PERIODS)[number];
@@ -10,11 +12,7 @@ export type Calendar = { readonly period: PeriodName; readonly timeZone: string 
 
 /** Whether `periodAt` knows the zone. */
 export function isTimeZone(name: string): boolean {
-  try {
-    return startOf(Temporal.PlainDate.from('1970-01-01'), name) !== undefined;
-  } catch {
-    return false;
-  }
+  return attempt(() => startOf(Temporal.PlainDate.from('1970-01-01'), name)) !== undefined;
 }
 
 /** The period in words: `per month`, or `in total`. */

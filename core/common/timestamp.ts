@@ -1,5 +1,7 @@
 // Wall-clock times in RFC 3339.
 
+import { attempt } from './attempt.ts';
+
 /** RFC 3339 in UTC, rounded up to a whole second. */
 export function toTimestamp(wallMs: number): string {
   return Temporal.Instant.fromEpochMilliseconds(Math.ceil(wallMs / 1_000) * 1_000).toString();
@@ -7,9 +9,6 @@ export function toTimestamp(wallMs: number): string {
 
 /** Milliseconds of a time in RFC 3339; undefined for anything else. */
 export function parseTimestamp(text: unknown): number | undefined {
-  try {
-    return typeof text === 'string' ? Temporal.Instant.from(text).epochMilliseconds : undefined;
-  } catch {
-    return undefined;
-  }
+  if (typeof text !== 'string') return undefined;
+  return attempt(() => Temporal.Instant.from(text).epochMilliseconds);
 }

@@ -1,5 +1,6 @@
 // Parses and labels the time spans of usage queries, such as `today` or `2026-Q4`, in one time zone.
 
+import { attempt } from '../common/attempt.ts';
 import { HOUR_MS } from './hour-sum.ts';
 import type { Span } from './usage-history.ts';
 
@@ -88,9 +89,5 @@ function parseDated(text: string, timeZone: string): Span | undefined {
     month: Number(month ?? 3 * Number(quarter ?? 1)),
     day: Number(day ?? 1),
   };
-  try {
-    return spanOf(step, Temporal.PlainDate.from(fields, { overflow: 'reject' }), timeZone);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => spanOf(step, Temporal.PlainDate.from(fields, { overflow: 'reject' }), timeZone));
 }

@@ -1,5 +1,6 @@
 // Parses policy documents. A published policy is one line of JSON, identified by its digest.
 
+import { attempt } from '../../core/common/attempt.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { DocumentCache } from '../../core/policy/document-cache.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
@@ -36,13 +37,7 @@ export function readDocuments(texts: readonly string[]): PolicyDocument[] {
 /** `readDocuments` for the loads of one source. It validates only the texts that have changed. */
 export class DocumentReader {
   /** One document for a valid text, and none for another. */
-  readonly #cache = new DocumentCache((text) => {
-    try {
-      return readDocuments([text]);
-    } catch {
-      return [];
-    }
-  });
+  readonly #cache = new DocumentCache((text) => attempt(() => readDocuments([text])) ?? []);
 
   /** Does the work of a later `read` in short steps. */
   *prepare(texts: readonly string[]): Steps {

@@ -3,6 +3,7 @@
 
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 import { fromKeyStore } from './key-store.ts';
@@ -56,11 +57,7 @@ export function readCertificates(path: string): string[] {
 }
 
 function statOf(path: string): Stats | undefined {
-  try {
-    return statSync(path);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => statSync(path));
 }
 
 /**
@@ -72,22 +69,13 @@ function versionOf(path: string): string {
 }
 
 function filesAt(path: string): string[] {
-  try {
-    return readdirSync(path)
-      .slice(0, MAX_FILES)
-      .map((name) => join(path, name));
-  } catch {
-    return [path];
-  }
+  const names = attempt(() => readdirSync(path));
+  return names?.slice(0, MAX_FILES).map((name) => join(path, name)) ?? [path];
 }
 
 function certificatesIn(file: string): string[] {
   const stats = statOf(file);
   // Reading a pipe would block every call.
   if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
-  try {
-    return readTextFileSync(file).match(CERTIFICATE) ?? fromKeyStore(readFileSync(file));
-  } catch {
-    return [];
-  }
+  return attempt(() => readTextFileSync(file).match(CERTIFICATE) ?? fromKeyStore(readFileSync(file))) ?? [];
 }

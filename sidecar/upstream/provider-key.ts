@@ -1,6 +1,7 @@
 // Reads a provider's API key from the file into which kubelet mounts an entry of a Secret.
 
 import { basename, dirname } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { readTextFileSync } from '../../lib/runtime/text-file.ts';
@@ -32,7 +33,8 @@ export class ProviderKey {
 
   /** Reads the file again. It is on a memory volume, so reading it for each call is cheap. Never throws. */
   read(): ReadKey {
-    const key = readText(this.#file);
+    // Trims the line break that `echo` and editors add.
+    const key = attempt(() => readTextFileSync(this.#file).trim());
     if (key !== undefined && isKey(key)) {
       this.#problem = '';
       return { kind: 'key', key };
@@ -48,14 +50,5 @@ export class ProviderKey {
     return text === undefined
       ? `create the Secret ${secret} with the entry ${entry} in the namespace of the pod, which needs no restart`
       : `the entry ${entry} of the Secret ${secret} must hold the key alone, as one word of ASCII${oddCharacterHint(text)}`;
-  }
-}
-
-/** Trims the line break that `echo` and editors add. */
-function readText(file: string): string | undefined {
-  try {
-    return readTextFileSync(file).trim();
-  } catch {
-    return undefined;
   }
 }

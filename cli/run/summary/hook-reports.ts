@@ -3,6 +3,7 @@
 
 import { readdirSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../../core/common/attempt.ts';
 
 export type HookReport =
   /** `connect HOST PORT`: a connection that was not captured. */
@@ -14,6 +15,7 @@ export type HookReport =
 
 /** Returns the valid reports in the folder, and removes all of them. Never throws. */
 export function takeHookReports(folder: string): readonly HookReport[] {
+  // The command, or a sweep of the temporary directory, may remove the folder at any time.
   const names = attempt(() => readdirSync(folder)) ?? [];
   for (const name of names) attempt(() => unlinkSync(join(folder, name)));
   return names.flatMap((name) => parseReport(name) ?? []);
@@ -25,13 +27,4 @@ function parseReport(name: string): HookReport | undefined {
   if (kind === 'address') return { kind, pid: first, address: second };
   const url = kind === 'post' && /^https?:/.test(first) ? URL.parse(first) : null;
   return url === null ? undefined : { kind: 'post', url };
-}
-
-/** The command, or a sweep of the temporary directory, may remove the folder at any time. */
-function attempt<Result>(operation: () => Result): Result | undefined {
-  try {
-    return operation();
-  } catch {
-    return undefined;
-  }
 }

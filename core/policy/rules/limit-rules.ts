@@ -1,6 +1,7 @@
 // Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
 
 import { UNITS, type Unit } from '../../call/unit.ts';
+import { attempt } from '../../common/attempt.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
 import { parseTimestamp } from '../../common/timestamp.ts';
@@ -341,9 +342,5 @@ function checkTimeZone(name: unknown, path: Path): Finding[] {
 
 /** The IANA zone that Intl resolves an abbreviation such as PST to; undefined if Intl does not know the name. */
 function placeOfAbbreviation(name: string): string | undefined {
-  try {
-    return new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone;
-  } catch {
-    return undefined;
-  }
+  return attempt(() => new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone);
 }

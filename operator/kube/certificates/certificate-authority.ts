@@ -1,5 +1,6 @@
 // Creates CAs and signs the certificates of the control plane, so that users need not supply any.
 
+import { attempt } from '../../../core/common/attempt.ts';
 import 'reflect-metadata'; // @peculiar/x509 needs it to be there first.
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -85,11 +86,7 @@ export function isDue(pair: KeyPair, wallMs: number): boolean {
 
 /** True if the key matches the certificate. Stored pairs may have been damaged. */
 export function isKeyPair({ cert, key }: KeyPair): boolean {
-  try {
-    return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
-  } catch {
-    return false;
-  }
+  return attempt(() => new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) ?? false;
 }
 
 function toTerm(lastsMs: number, wallMs: number): { readonly notBefore: Date; readonly notAfter: Date } {
