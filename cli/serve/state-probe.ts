@@ -3,6 +3,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { within } from '../../lib/runtime/within.ts';
 import { EXIT } from '../command/command.ts';
 
 /** Long enough for a network folder to be mounted on first use. */
@@ -16,13 +17,8 @@ const FIX = 'give another folder as --state DIR, or --state none';
  */
 export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
   if (folder === undefined) return undefined;
-  const silence = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => silence.resolve(undefined), ANSWER_MS);
-  const entries = await Promise.race([
-    readdir(folder, { withFileTypes: true }).catch(() => []),
-    silence.promise,
-  ]);
-  clearTimeout(timer);
+  const reading = readdir(folder, { withFileTypes: true }).catch(() => []);
+  const entries = await within(ANSWER_MS, reading);
   if (entries === undefined) {
     setImmediate(exitPastBlockedThread);
     return `the state folder ${folder} has not answered for ${ANSWER_MS / 1_000} s; mend its mount, or ${FIX}`;

@@ -1,6 +1,5 @@
 // Polls the notices of a process and sends the changes to every receiver. No call waits for it.
 
-import { once } from 'node:events';
 import { ActiveNotices } from '../../core/notices/active-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
 import type { Notice } from '../../core/notices/notice.ts';
@@ -11,6 +10,7 @@ import type { StopAction } from '../../core/stops/stop-action.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../runtime/in-steps.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { within } from '../runtime/within.ts';
 import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
 import type { Channel } from './channel.ts';
 import type { NoticeSettings } from './notice-settings.ts';
@@ -112,16 +112,13 @@ export class NoticeSender {
 
   /** Reads once more, and sends for CLOSE_MS at most. */
   async close(): Promise<void> {
-    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
-    const timeUp = once(this.#closed.signal, 'abort');
     const polled = this.#pollLast();
     const sendLast = async (channel: Channel): Promise<void> => {
       await polled;
       await this.#sending.get(channel);
       await channel.send(true);
     };
-    await Promise.race([Promise.all(this.#channels.map(sendLast)), timeUp]);
-    clearTimeout(timer);
+    await within(CLOSE_MS, Promise.all(this.#channels.map(sendLast)));
     this.#closed.abort();
   }
 

@@ -4,6 +4,7 @@
 import { openSync } from 'node:fs';
 import { pino } from 'pino';
 import { Problem } from './problem.ts';
+import { within } from './within.ts';
 
 export type LineWriterOptions = {
   /** A file to append to (created when missing), or an open descriptor such as 1. */
@@ -77,23 +78,18 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
       clearTimeout(timer);
       if (closed) return Promise.resolve();
       closed = true;
-      return endWithin(stream, graceMs);
+      return within(graceMs, end(stream));
     },
   };
 }
 
-function endWithin(stream: ReturnType<typeof pino.destination>, graceMs: number): Promise<void> {
+function end(stream: ReturnType<typeof pino.destination>): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, graceMs);
-    const done = (): void => {
-      clearTimeout(timer);
-      resolve();
-    };
-    stream.once('close', done);
+    stream.once('close', resolve);
     stream.once('error', () => {
       // At exit pino would retry what is unwritten, for ever if the disk is full.
       stream.destroy();
-      done();
+      resolve();
     });
     stream.end();
   });

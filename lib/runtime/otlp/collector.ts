@@ -12,6 +12,7 @@ import {
 import type { Log } from '../log.ts';
 import { Problem } from '../problem.ts';
 import { readTextFileSync } from '../text-file.ts';
+import { within } from '../within.ts';
 
 /** Short, because an exporter's retry timers keep the process alive for this long. */
 const USUAL_TIMEOUT_MS = 2_000;
@@ -87,12 +88,7 @@ export class Collector {
 
   /** Waits at most `timeoutMs` for these last exports, then closes every connection. */
   async close(last: readonly (Promise<void> | undefined)[]): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    const timeUp = new Promise((resolve) => {
-      timer = setTimeout(resolve, this.timeoutMs);
-    });
-    await Promise.race([Promise.allSettled(last), timeUp]);
-    clearTimeout(timer);
+    await within(this.timeoutMs, Promise.allSettled(last));
     this.#closing.abort();
   }
 }

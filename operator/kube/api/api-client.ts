@@ -14,6 +14,12 @@ import type { Resource } from './resource.ts';
 /** One line of a watch. */
 export type WatchEvent = { readonly type: string; readonly object: Resource };
 
+/**
+ * The longest that a webhook waits for anything outside this process: half of the shortest `timeoutSeconds` of a
+ * webhook.
+ */
+export const ADMISSION_WAIT_MS = 500;
+
 /** The API server sends a bookmark every minute or two. A watch without any data for longer is dead. */
 const WATCH_SILENCE_MS = 150_000;
 

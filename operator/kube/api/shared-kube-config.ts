@@ -5,11 +5,11 @@ import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
 import { Agent, type Dispatcher } from 'undici';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { within } from '../../../lib/runtime/within.ts';
 import type { ApiAddress } from './api-address.ts';
 import { type KubeContext, readContext } from './kubeconfig.ts';
 import { KubeConfig, RequestContext } from './kubernetes-library.ts';
 import { OidcLogin } from './oidc-login.ts';
-import { within } from './within.ts';
 
 /** Files are read again after this time. Kubernetes replaces tokens and certificates long before they expire. */
 const LOGIN_AGE_MS = 60_000;

@@ -3,15 +3,15 @@
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { within } from '../../../lib/runtime/within.ts';
 import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { LabelSource } from '../../sidecars/label-push.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
-import type { ApiClient } from '../api/api-client.ts';
+import { ADMISSION_WAIT_MS, type ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
-import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
 const UNREAD =

@@ -7,7 +7,8 @@ import { namesIn, recentNamesQuery } from '../../../core/names/used-names.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { holdsFor, type LabelSet } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
+import { within } from '../../../lib/runtime/within.ts';
+import { ADMISSION_WAIT_MS } from '../api/api-client.ts';
 import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 

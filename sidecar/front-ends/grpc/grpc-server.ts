@@ -8,6 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { listen } from '../../../lib/runtime/listen.ts';
+import { within } from '../../../lib/runtime/within.ts';
 import { addService, type Handlers } from '../../../lib/wire/service-definition.ts';
 import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
@@ -139,14 +140,11 @@ export class GrpcServer {
 
   /** Resolves when no call is open, no client is connected, or `graceMs` has passed. */
   #idle(graceMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, graceMs);
-      this.#onIdle = () => {
-        if (this.#reservations.claims > 0 && this.#connections.size > 0) return;
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+    const idle = Promise.withResolvers<void>();
+    this.#onIdle = () => {
+      if (this.#reservations.claims === 0 || this.#connections.size === 0) idle.resolve();
+    };
+    return within(graceMs, idle.promise);
   }
 }
 

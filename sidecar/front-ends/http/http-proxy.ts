@@ -3,6 +3,7 @@
 
 import { denyStopped } from '../../../core/stops/stop.ts';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
+import { within } from '../../../lib/runtime/within.ts';
 import { Admissions } from '../../call/admission.ts';
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import { type DenialOf, OpenCalls, type OpenCount } from '../../call/open-calls.ts';
@@ -173,13 +174,9 @@ export class HttpProxy {
   }
 
   #idle(graceMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, graceMs);
-      this.#onIdle = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+    const idle = Promise.withResolvers<void>();
+    this.#onIdle = idle.resolve;
+    return within(graceMs, idle.promise);
   }
 
   #track(request: TrackedRequest): void {

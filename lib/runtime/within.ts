@@ -1,12 +1,6 @@
 // A timeout for a promise.
 
 /**
- * The longest that a webhook waits for anything outside this process: half of the shortest `timeoutSeconds` of a
- * webhook.
- */
-export const ADMISSION_WAIT_MS = 500;
-
-/**
  * Settles as `work` does, or resolves to undefined after `limitMs`. The work then continues, and its result is ignored.
  */
 export async function within<Result>(limitMs: number, work: Promise<Result>): Promise<Result | undefined> {
