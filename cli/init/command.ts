@@ -2,6 +2,7 @@
 
 import { lstatSync, writeFileSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -137,12 +138,7 @@ function toolRules(answer: string): DraftRule[] {
 
 /** A link that leads nowhere counts too. */
 function isTaken(file: string): boolean {
-  try {
-    lstatSync(file);
-    return true;
-  } catch {
-    return false;
-  }
+  return attempt(() => lstatSync(file)) !== undefined;
 }
 
 function write(file: string, text: string): void {

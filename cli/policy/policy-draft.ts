@@ -1,10 +1,11 @@
 // Writes policies for people to read and edit. Whatever a value or a comment holds, it stays one value or comment.
 
 import { stringify } from 'yaml';
-import type { CallKind, KeyPart } from '../../core/call/call.ts';
+import type { KeyPart } from '../../core/call/call.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
+import type { Match } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
 import { leastStrictBucket } from '../../core/policy/strict.ts';
@@ -16,13 +17,7 @@ import { describeRate, refillingRates } from './rate-words.ts';
 /** A limit as a policy has it. */
 export type DraftLimit = {
   readonly name: string;
-  readonly match?: {
-    readonly agents?: readonly string[];
-    readonly kinds?: readonly CallKind[];
-    readonly models?: readonly string[];
-    readonly upstreams?: readonly string[];
-    readonly when?: string;
-  };
+  readonly match?: Omit<Match, 'tools' | 'keys'>;
   readonly per?: readonly KeyPart[];
   readonly unit: Unit;
   readonly cacheReads?: 'Count';

@@ -1,6 +1,6 @@
 // An action is a person's change to one key of a budget: add, reset or undo. Acts and their results are stored and sent.
 
-import { isMap } from '../common/plain-value.ts';
+import { isMap, isWhole } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
@@ -109,9 +109,4 @@ function parseChange({ kind, units, of }: Readonly<Record<string, unknown>>): Bu
 
 function isId(value: unknown): value is string {
   return typeof value === 'string' && ACTION_ID.test(value);
-}
-
-/** True for a safe integer that is not negative. */
-export function isWhole(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }

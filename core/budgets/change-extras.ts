@@ -1,9 +1,9 @@
 // Computes how an action changes the extra amount of one key of a budget in the current period. The spent amount stays.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
-import { isMap } from '../common/plain-value.ts';
+import { isMap, isWhole } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
-import { type BudgetAction, type BudgetFigures, type BudgetResult, isWhole } from './budget-action.ts';
+import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
 
 /** Most actions that are remembered for one key. Older acts can be neither retried nor undone. */
 export const MAX_ENTRIES = 32;

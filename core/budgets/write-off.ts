@@ -1,13 +1,12 @@
 // A write-off: the share of a budget that a lost sidecar held. It counts as spent, because the sidecar may have spent it.
 
-import { isMap } from '../common/plain-value.ts';
+import { isMap, isWhole } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
 import {
   type BudgetDone,
   type BudgetRecord,
   isDone,
-  isWhole,
   parseBudgetAction,
   parseBudgetResult,
 } from './budget-action.ts';

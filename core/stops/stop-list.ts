@@ -1,5 +1,6 @@
 // The list of a control plane's stops, as it is stored in etcd, sent to sidecars, and saved by them.
 
+import { parseJsonText } from '../common/json-text.ts';
 import { isMap } from '../common/plain-value.ts';
 import { parseActions, type StopAction, toActionData } from './stop-action.ts';
 
@@ -18,11 +19,7 @@ export function formatStopList({ revision, stops }: StopList): string {
 
 /** Reads what `formatStopList` wrote; undefined for anything else. */
 export function parseStopList(text: string): StopList | undefined {
-  try {
-    const data: unknown = JSON.parse(text);
-    if (!isMap(data) || !Number.isSafeInteger(data.revision) || !Array.isArray(data.stops)) return undefined;
-    return { revision: Number(data.revision), stops: parseActions(data.stops) };
-  } catch {
-    return undefined;
-  }
+  const data = parseJsonText(text);
+  if (!isMap(data) || !Number.isSafeInteger(data.revision) || !Array.isArray(data.stops)) return undefined;
+  return { revision: Number(data.revision), stops: parseActions(data.stops) };
 }

@@ -1,17 +1,11 @@
 // An allowed call as a log records it, and the keys that limits could count it under.
 
-import type { CallKind, KeyPart } from '../call/call.ts';
+import type { Call, KeyPart } from '../call/call.ts';
 
 /** What is known of a call when it is allowed. */
-export type ObservedCall = {
+export type ObservedCall = Pick<Call, 'kind' | 'tenant' | 'agent' | 'user' | 'tool' | 'model'> & {
   /** Wall clock in milliseconds. */
   readonly atMs: number;
-  readonly kind: CallKind;
-  readonly tenant: string;
-  readonly agent: string;
-  readonly user: string;
-  readonly tool: string;
-  readonly model: string;
 };
 
 /** A call's actual usage. Tokens are those that limits count. */

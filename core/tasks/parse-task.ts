@@ -1,5 +1,6 @@
 // Parses the JSON of a task, as it is stored and sent (format 1).
 
+import { parseJsonText } from '../common/json-text.ts';
 import { type Check, integer, isTimeMs, oneOf, optional, string } from '../common/value-checks.ts';
 import { CALLER_ID, MAX_TTL_MS, TASK_ID, TASK_STATES, type Task } from './task.ts';
 
@@ -37,12 +38,8 @@ const isTask = having(CHECKS);
 /** Undefined if the text is not a valid task. A later version may add fields, but no objects or lists. */
 export function parseTask(text: string): Task | undefined {
   if (text.length > MAX_TASK_LENGTH) return undefined;
-  try {
-    const value: unknown = JSON.parse(text);
-    return isTask(value) ? (value as Task) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = parseJsonText(text);
+  return isTask(value) ? (value as Task) : undefined;
 }
 
 /**

@@ -6,6 +6,7 @@
 //   offset         added to every revision and epoch that sidecars get. A restore writes it: etcd's revisions drop.
 //   installation   the id of the installation that uses all keys. No backup has it, and a restore deletes it.
 
+import { textOf } from '../../core/common/plain-value.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Reading, type StoreEntry } from '../store/store.ts';
@@ -109,8 +110,4 @@ function readMember({ key, value, modRevision }: StoreEntry): ReplicaMember | un
 function readHolder({ value, modRevision }: StoreEntry): ClaimHolder {
   const { replica, lease } = parseJsonMap(value);
   return { replica: textOf(replica), lease: textOf(lease), epoch: modRevision };
-}
-
-function textOf(value: unknown): string {
-  return typeof value === 'string' ? value : '';
 }

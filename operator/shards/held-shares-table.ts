@@ -1,9 +1,8 @@
 // Saves what sidecars hold of one shard's budgets and concurrency limits, in etcd at /flyball/v1/budgets/shares/SHARD.
 // For a sidecar that never reports to it, the next owner sets the slots aside, and names what is lost of budgets.
 
-import { isWhole } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
-import { isMap, listOf } from '../../core/common/plain-value.ts';
+import { isMap, isWhole, listOf } from '../../core/common/plain-value.ts';
 import { type HeldShare, isOfSlots } from '../../core/lease/owner/held-share.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';

@@ -5,6 +5,7 @@
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 
+import { parseJsonText } from '../../core/common/json-text.ts';
 import { LEASE_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
@@ -85,12 +86,8 @@ export function toSidecars(reading: Reading): readonly RegisteredSidecar[] {
 
 /** Parses one entry; empty for an entry that no replica wrote. */
 export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
-  try {
-    const sidecars: unknown = JSON.parse(value);
-    return Array.isArray(sidecars) ? sidecars.filter((each) => typeof each?.instance === 'string') : [];
-  } catch {
-    return [];
-  }
+  const sidecars = parseJsonText(value);
+  return Array.isArray(sidecars) ? sidecars.filter((each) => typeof each?.instance === 'string') : [];
 }
 
 /**

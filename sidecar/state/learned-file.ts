@@ -3,6 +3,7 @@
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { LearnedAnswers } from '../../core/estimate/estimator.ts';
 
@@ -14,13 +15,9 @@ const MOST_PAIRS = 256;
 
 /** What earlier processes learned, the newest first; nothing where the file is missing, damaged or of another format. */
 export function readLearned(directory: string): LearnedAnswers[] {
-  try {
-    const file: unknown = JSON.parse(readFileSync(join(directory, FILE), 'utf8'));
-    if (!isMap(file) || file.format !== FORMAT || !Array.isArray(file.answers)) return [];
-    return file.answers.slice(0, MOST_PAIRS).filter(isLearned);
-  } catch {
-    return [];
-  }
+  const file: unknown = attempt(() => JSON.parse(readFileSync(join(directory, FILE), 'utf8')));
+  if (!isMap(file) || file.format !== FORMAT || !Array.isArray(file.answers)) return [];
+  return file.answers.slice(0, MOST_PAIRS).filter(isLearned);
 }
 
 /**

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Readable } from 'node:stream';
+import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { closeServer } from '../../../lib/runtime/close-server.ts';
@@ -143,17 +144,11 @@ function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): 
 
 /** Throws a Problem (INVALID) if the body is not an AdmissionReview. */
 function readReview(body: string): Review {
-  const review = mapOf(parseJson(body));
+  const parsed = parseJsonText(body);
+  if (parsed === undefined) throw new Problem('INVALID', 'the body is not JSON');
+  const review = mapOf(parsed);
   if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');
   return review as Review; // The API server keeps to its contract.
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new Problem('INVALID', 'the body is not JSON');
-  }
 }
 
 function toResponse(uid: string, { problem, patch = [], warnings = [] }: AdmissionResult): Resource {

@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CLEAN_ID } from '../../../core/call/call.ts';
+import { parseJsonText } from '../../../core/common/json-text.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -79,10 +80,6 @@ function parse(text: string): SavedRevision {
 }
 
 function parseHead(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const head: unknown = JSON.parse(line);
-    return isMap(head) ? head : undefined;
-  } catch {
-    return undefined;
-  }
+  const head = parseJsonText(line);
+  return isMap(head) ? head : undefined;
 }

@@ -2,7 +2,7 @@
 
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isMap } from '../../../core/common/plain-value.ts';
+import { isMap, isWhole } from '../../../core/common/plain-value.ts';
 import type { SavedEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
 import type { SavedShare } from '../../../core/lease/sidecar/saved-share.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
@@ -129,8 +129,4 @@ function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, u
     isWhole(spent) &&
     typeof isCalm === 'boolean'
   );
-}
-
-function isWhole(value: unknown): boolean {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }

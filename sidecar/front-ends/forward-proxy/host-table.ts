@@ -8,8 +8,8 @@ import { providerAtHost } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
-import type { HeldKeys } from '../../upstream/held-keys.ts';
 import { createUpstream, isBelow, type Upstream, type UpstreamOptions } from '../../upstream/upstream.ts';
+import type { UpstreamTable } from '../../upstream/upstream-table.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import { unknownRoute } from '../http/http-denials.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
@@ -139,12 +139,7 @@ function describeModelHost(providers: readonly Provider[], host: string): string
 }
 
 /** What is known about hosts in advance, and how to reach them. */
-export type HostSources = {
-  readonly upstreams: ReadonlyMap<string, Upstream>;
-  readonly providers: readonly Provider[];
-  readonly options: UpstreamOptions;
-  readonly heldKeys?: HeldKeys;
-};
+export type HostSources = Pick<UpstreamTable, 'upstreams' | 'providers' | 'options' | 'heldKeys'>;
 
 export class HostTable {
   readonly #sources: HostSources;

@@ -1,8 +1,9 @@
 // Helpers that read untrusted JSON of any shape.
 
+import { attempt } from '../../../core/common/attempt.ts';
 import { isMap, listOf } from '../../../core/common/plain-value.ts';
 
-export { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
+export { isMap, listOf, mapOf, textOf } from '../../../core/common/plain-value.ts';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -44,11 +45,6 @@ export function toArguments(given: unknown): JsonObject | undefined {
   }
 }
 
-/** '' for anything but text. */
-export function textOf(value: unknown): string {
-  return typeof value === 'string' ? value : '';
-}
-
 /** 0 for anything but a number. */
 export function numberOf(value: unknown): number {
   return typeof value === 'number' ? value : 0;
@@ -63,9 +59,5 @@ const DECODER = new TextDecoder();
 
 /** Parses JSON without checks or bounds, or returns undefined. No decision may depend on the result. */
 export function parseJson(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(DECODER.decode(bytes));
-  } catch {
-    return undefined;
-  }
+  return attempt(() => JSON.parse(DECODER.decode(bytes)));
 }

@@ -1,7 +1,7 @@
 // The tools through which an agent calls other tools. A call inside one is allowed or withheld together with it.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
-import { toArguments } from '../json/json.ts';
+import { textOf, toArguments } from '../json/json.ts';
 import { callsOfBridge, callsOfCodeMode, callsOfSelector, namesInOpenClaw } from './openclaw-calls.ts';
 import type { OpenClawCall } from './openclaw-request.ts';
 import { callsOfProgram } from './program-calls.ts';
@@ -77,8 +77,4 @@ function callsOfDeferred({
 }: NonNullable<ToolCall['args']>): NamedCall[] | undefined {
   if (typeof name !== 'string' || args === undefined || Object.keys(others).length > 0) return undefined;
   return [{ names: namesOfTool(name), args: toArguments(args) }];
-}
-
-function textOf(value: unknown): string {
-  return typeof value === 'string' ? value : '';
 }

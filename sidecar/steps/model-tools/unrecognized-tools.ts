@@ -1,5 +1,6 @@
 // Warns about requests in which `restrictedActions` recognizes no tool.
 
+import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
@@ -64,7 +65,6 @@ export class UnrecognizedTools {
 }
 
 function describe(offers: readonly Offer[]): string {
-  const named = offers.slice(0, MAX_NAMED).map(({ names }) => toPlainName(names.at(-1) ?? ''));
-  const others = offers.length - named.length;
-  return named.join(', ') + (others > 0 ? ` and ${others} more` : '');
+  const toolNames = offers.map(({ names }) => toPlainName(names.at(-1) ?? ''));
+  return abbreviateList(toolNames, MAX_NAMED);
 }
