@@ -64,7 +64,8 @@ class RemoteTask implements OpenTask {
   readonly #ended: (stored: StoredTask) => void;
   readonly #beganMs: number;
   #ticker: NodeJS.Timeout | undefined;
-  #done: (() => void) | undefined;
+  /** The callback from `Tasks.adopt`, from the start until the task is no longer followed. */
+  #onEnd: (() => void) | undefined;
   /** The revision is 0 until the task is stored. */
   #stored: StoredTask;
   #ending: TaskEnding | undefined;
@@ -100,8 +101,8 @@ class RemoteTask implements OpenTask {
 
   /** Begins to follow the task. False, and nothing happens, if this process can take no more tasks. */
   start(): boolean {
-    this.#done = this.#tasks.adopt(this);
-    if (this.#done === undefined) return false;
+    this.#onEnd = this.#tasks.adopt(this);
+    if (this.#onEnd === undefined) return false;
     this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
     void this.#save();
     this.interrupt();
@@ -192,7 +193,7 @@ class RemoteTask implements OpenTask {
 
   async #write(): Promise<void> {
     const { records } = this.#tasks;
-    if (this.#done === undefined) return;
+    if (this.#onEnd === undefined) return;
     if (this.#stored.revision === 0) {
       // After a conflict: an earlier write has arrived although its reply was lost.
       const created =
@@ -210,10 +211,10 @@ class RemoteTask implements OpenTask {
   }
 
   #finish(): void {
-    if (this.#done === undefined) return;
+    if (this.#onEnd === undefined) return;
     clearInterval(this.#ticker);
-    this.#done();
-    this.#done = undefined;
+    this.#onEnd();
+    this.#onEnd = undefined;
     if (this.#stored.revision > 0) this.#ended(this.#stored);
   }
 }
