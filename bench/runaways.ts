@@ -10,7 +10,7 @@ import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
 import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
 import { atOnce } from '../lib/runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
-import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';
+import { chat } from '../sidecar/protocol/openai/chat/endpoint.ts';
 import { turns } from '../sidecar/protocol/openai/chat/turns.ts';
 import { readTurnInSteps } from '../sidecar/protocol/turns/turn-reader.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
@@ -97,7 +97,7 @@ function readingRow(turnCount: number): string[] {
     { role: 'tool', tool_call_id: `c${at}`, content },
   ]);
   const body = Buffer.from(JSON.stringify({ messages: [{ role: 'user', content }, ...history.flat()] }));
-  const parsed = parseRequest(body);
+  const parsed = chat.parseRequest(body);
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);
   const bounds = parsed.facts.itemBounds ?? [];
   const rounds = Array.from({ length: 30 }, () => {

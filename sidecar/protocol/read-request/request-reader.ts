@@ -1,10 +1,10 @@
 // Parses a request body as one JSON object, in one pass and without copying.
 
-import type { Steps } from '../../../lib/runtime/slices.ts';
+import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { readFieldsInSteps } from '../json/json-fields.ts';
 import type { JsonKeyTable } from '../json/json-keys.ts';
-import type { JsonScan } from '../json/json-scan.ts';
-import type { ParsedRequest, RequestFacts } from '../protocol.ts';
+import { JsonScan } from '../json/json-scan.ts';
+import type { Endpoint, ParsedRequest, RequestFacts } from '../protocol.ts';
 
 /** Reads the fields of one request. */
 export interface RequestReader<Field extends string> {
@@ -27,4 +27,11 @@ export function* parseBody<Field extends string>(
   const closingBrace = scan.pos - 1;
   if (!scan.atEnd()) return { kind: 'invalid', problem: scan.problem ?? '' };
   return { kind: 'parsed', facts: reader.facts(closingBrace) };
+}
+
+/** Both parsers of an endpoint whose requests are JSON: the given one, and its synchronous form. */
+export function jsonParsers(
+  parseInSteps: (scan: JsonScan) => Steps<ParsedRequest>,
+): Pick<Endpoint, 'parseRequest' | 'parseInSteps'> {
+  return { parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))), parseInSteps };
 }

@@ -1,9 +1,10 @@
 // Creates the endpoint for the model that a request header names.
 
-import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import { detached } from '../../transport/http1/fields.ts';
-import { JsonScan } from '../json/json-scan.ts';
+import type { JsonScan } from '../json/json-scan.ts';
 import type { Endpoint, ParsedRequest, RouteHeaders } from '../protocol.ts';
+import { jsonParsers } from '../read-request/request-reader.ts';
 
 const MODEL_NAME = /^[\x21-\x7e]{1,256}$/;
 
@@ -18,8 +19,5 @@ export function parsersForModel(
     const problem = `The header ${header} must name a model in at most 256 printable characters.`;
     return { parseRequest: () => ({ kind: 'invalid', problem }) };
   }
-  return {
-    parseRequest: (body) => atOnce(parse(new JsonScan(body), model)),
-    parseInSteps: (scan) => parse(scan, model),
-  };
+  return jsonParsers((scan) => parse(scan, model));
 }

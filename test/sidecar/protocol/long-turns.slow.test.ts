@@ -5,7 +5,7 @@ import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { STEP_BYTES, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
-import { parseRequest } from '../../../sidecar/protocol/openai/chat/request.ts';
+import { chat as chatEndpoint } from '../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { turns as chat } from '../../../sidecar/protocol/openai/chat/turns.ts';
 import { turns as responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
@@ -109,7 +109,7 @@ it('a long first message is parsed once for all calls of its conversation', () =
   for (const polls of [2, 3, 4]) {
     const body = toBody(historyOf('chat', Array(polls).fill(POLL), HALF));
     const scan = atOnce(scanOf(body, () => known.within('')));
-    const request = parseRequest(body);
+    const request = chatEndpoint.parseRequest(body);
     atOnce(readTurnInSteps(scan, counting, (request.kind === 'parsed' && request.facts.itemBounds) || []));
   }
   expect(parsed).toBe(1);

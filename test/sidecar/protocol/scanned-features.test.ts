@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
-import { parseRequest } from '../../../sidecar/protocol/openai/chat/request.ts';
+import { chat } from '../../../sidecar/protocol/openai/chat/endpoint.ts';
 import {
   CLASSES,
   CORPUS,
@@ -22,7 +22,7 @@ import { factsOf } from './transcript.ts';
 const STRIDE = 7;
 
 function scan(sample: Sample): InputFeatures {
-  return factsOf(parseRequest(Buffer.from(JSON.stringify({ model: 'm', messages: sample.messages }))))
+  return factsOf(chat.parseRequest(Buffer.from(JSON.stringify({ model: 'm', messages: sample.messages }))))
     .features;
 }
 

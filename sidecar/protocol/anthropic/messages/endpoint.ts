@@ -8,9 +8,10 @@ import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { label, TEXT, TextEvents } from '../../read-answer/text-events.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { MessageUsage } from './message-usage.ts';
-import { parseInSteps, parseRequest } from './request.ts';
+import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 
 /** The `TurnDialect` of the messages API: how to read its history. */
@@ -73,7 +74,7 @@ const STREAM: StreamShape = {
   texts,
 };
 
-export const messages: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+export const messages: Endpoint = { ...jsonParsers(parseInSteps), createUsageReader, tools, turns };
 
 function toCall({ id, name, input }: JsonObject): ConversationPiece {
   return { kind: 'call', id: textOf(id), tool: textOf(name), args: input };

@@ -1,9 +1,9 @@
 // Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps, takeType } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -53,11 +53,6 @@ const CONTEXT_FIELDS = new JsonKeyTable(['edits']);
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new MessagesRequest(scan));
-}
-
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */

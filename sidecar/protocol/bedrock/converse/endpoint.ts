@@ -1,13 +1,13 @@
 // The `Endpoint` for converse and converse-stream.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
 import { isInFrames } from '../event-stream/answer-form.ts';
 import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
@@ -24,13 +24,7 @@ const TOOLS = inFrames(tools, 'typed');
 /** The endpoint of one model, as a stream or not. */
 export function converse(model: string, stream: boolean): Endpoint {
   const called = { model, stream, form: 'converse' } as const;
-  return {
-    parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body), called)),
-    parseInSteps: (scan) => parseInSteps(scan, called),
-    createUsageReader,
-    tools: TOOLS,
-    turns,
-  };
+  return { ...jsonParsers((scan) => parseInSteps(scan, called)), createUsageReader, tools: TOOLS, turns };
 }
 
 /** A plain answer, the `metadata` event, and a delta that is too long to buffer. */

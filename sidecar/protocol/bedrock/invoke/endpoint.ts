@@ -1,13 +1,14 @@
 // The `Endpoint` for invoke and invoke-with-response-stream, whose bodies are those of the model's maker.
 
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { messages } from '../../anthropic/messages/endpoint.ts';
 import { parseInSteps as parseMessages } from '../../anthropic/messages/request.ts';
 import { tools as messagesTools } from '../../anthropic/messages/tools/dialect.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { chat } from '../../openai/chat/endpoint.ts';
 import { tools as chatTools } from '../../openai/chat/tools/dialect.ts';
 import type { Endpoint, ParsedRequest } from '../../protocol.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { tools as converseTools } from '../converse/tools/dialect.ts';
 import { turns } from '../converse/turns.ts';
 import { inFrames } from '../event-stream/framing.ts';
@@ -34,8 +35,7 @@ export function invoke(model: string, stream: boolean): Endpoint {
   const ofOthers = maker === 'amazon' ? OF_AMAZON : OF_OTHERS;
   return {
     ...(maker === 'anthropic' || maker === undefined ? OF_ANTHROPIC : ofOthers),
-    parseRequest: (body) => atOnce(parse(new JsonScan(body))),
-    parseInSteps: parse,
+    ...jsonParsers(parse),
     createUsageReader,
   };
 }

@@ -4,8 +4,9 @@ import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { TokenUsage } from '../token-usage.ts';
-import { parseBatch, parseBatchInSteps, parseInSteps, parseRequest } from './request.ts';
+import { parseBatchInSteps, parseInSteps } from './request.ts';
 
 /** The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({
@@ -17,20 +18,12 @@ const ANSWER = shapeOf({
 
 /** The endpoint that embeds one text. */
 export function embedContent(model: string): Endpoint {
-  return {
-    parseRequest: (body) => parseRequest(body, model),
-    parseInSteps: (scan) => parseInSteps(scan, model),
-    createUsageReader,
-  };
+  return { ...jsonParsers((scan) => parseInSteps(scan, model)), createUsageReader };
 }
 
 /** The endpoint that embeds a batch of texts. */
 export function embedContents(model: string): Endpoint {
-  return {
-    parseRequest: (body) => parseBatch(body, model),
-    parseInSteps: (scan) => parseBatchInSteps(scan, model),
-    createUsageReader,
-  };
+  return { ...jsonParsers((scan) => parseBatchInSteps(scan, model)), createUsageReader };
 }
 
 // Reads the usage from the answers of embedContent and batchEmbedContents. Older models report none.

@@ -1,9 +1,9 @@
 // Parses the cost from the bodies of embedContent and batchEmbedContents, in one pass and without copying.
 
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -24,19 +24,9 @@ export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest
   return parseBody(scan, CONTENT, new EmbeddingRequest(scan, model));
 }
 
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer, model: string): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body), model));
-}
-
 /** Parses a batch of requests. The estimate counts each as one message. */
 export function parseBatchInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
   return parseBody(scan, REQUESTS, new EmbeddingRequest(scan, model));
-}
-
-/** Like `parseBatchInSteps`, but synchronous. */
-export function parseBatch(body: Buffer, model: string): ParsedRequest {
-  return atOnce(parseBatchInSteps(new JsonScan(body), model));
 }
 
 /** Parses the body of `predict` on Vertex AI. The estimate counts each instance as one message. */

@@ -7,9 +7,10 @@ import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { TokenUsage } from '../token-usage.ts';
-import { parseInSteps, parseRequest } from './request.ts';
+import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 
@@ -62,8 +63,7 @@ const STREAM: StreamShape = {
 /** The endpoint of one model, as a stream or not. */
 export function generate(model: string, stream: boolean): Endpoint {
   return {
-    parseRequest: (body) => parseRequest(body, model, stream),
-    parseInSteps: (scan) => parseInSteps(scan, model, stream),
+    ...jsonParsers((scan) => parseInSteps(scan, model, stream)),
     createUsageReader: (asked, head) => createUsageReader(model, asked, head),
     tools,
     turns,

@@ -2,10 +2,10 @@
 // camelCase and snake_case.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -64,11 +64,6 @@ const FUNCTIONS = new JsonKeyTable(['functionDeclarations', 'function_declaratio
 /** Parses a request to this model. The body needs no edit, because this API always reports usage. */
 export function parseInSteps(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new GenerateRequest(scan, model, stream));
-}
-
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer, model: string, stream: boolean): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body), model, stream));
 }
 
 /** The fields read so far. */

@@ -1,10 +1,10 @@
 // The `Endpoint`s for POST /interactions and /decisions, which has a part of its format. Tool calls in their answers are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { Endpoint, ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -16,7 +16,7 @@ import {
   readModel,
   readText,
 } from '../../read-request/request-fields.ts';
-import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { jsonParsers, parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { createUsageReader } from './usage.ts';
 
 const FIELDS = new JsonKeyTable([
@@ -51,11 +51,7 @@ export const decisions = endpointOf(0);
 function endpointOf(cap: number | undefined): Endpoint {
   const parseInSteps = (scan: JsonScan): Steps<ParsedRequest> =>
     parseBody(scan, FIELDS, new InteractionRequest(scan, cap));
-  return {
-    parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))),
-    parseInSteps,
-    createUsageReader,
-  };
+  return { ...jsonParsers(parseInSteps), createUsageReader };
 }
 
 /** The fields read so far. */

@@ -1,18 +1,14 @@
-// The `Endpoint`s of Ollama's own API.
-
-import { atOnce } from '../../../../lib/runtime/slices.ts';
-import { JsonScan } from '../../json/json-scan.ts';
 import { turns } from '../../openai/chat/turns.ts';
 import type { Endpoint } from '../../protocol.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { LinesReader } from './usage.ts';
 
 function createEndpoint(hasOutput: boolean): Endpoint {
   return {
-    parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body), hasOutput)),
-    parseInSteps: (scan) => parseInSteps(scan, hasOutput),
+    ...jsonParsers((scan) => parseInSteps(scan, hasOutput)),
     createUsageReader: (_asked, head) => readerFor(head, new LinesReader(), hasOutput),
   };
 }

@@ -9,14 +9,15 @@ import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { label, objectWith, TEXT, TextEvents } from '../../read-answer/text-events.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
-import { parseInSteps, parseRequest } from './request.ts';
+import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { turns } from './turns.ts';
 
-export const chat: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+export const chat: Endpoint = { ...jsonParsers(parseInSteps), createUsageReader, tools, turns };
 
 /** Some servers report usage or errors inside a choice (Moonshot, OpenRouter) or in their own field (Groq). */
 const REPORT = { usage: 'usage', error: 'error' } as const;

@@ -1,11 +1,11 @@
 // Parses the cost and the caller from the body of POST /chat/completions or the older POST /completions, in one pass
 // and without copying.
 
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -68,11 +68,6 @@ const OPTION_KEYS = new JsonKeyTable(['include_usage']);
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));
-}
-
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */

@@ -1,10 +1,10 @@
 // The `Endpoint` for POST /embeddings.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type {
   AnswerHead,
@@ -19,7 +19,7 @@ import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { readId, readModel } from '../../read-request/request-fields.ts';
-import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { jsonParsers, parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { COST_FIELDS, ReportedCost } from '../reported-cost.ts';
 import { LastUsage } from '../token-usage.ts';
@@ -68,7 +68,7 @@ class EmbeddingsRequest implements RequestReader<Field> {
   }
 }
 
-export const embeddings: Endpoint = { parseRequest, parseInSteps, createUsageReader };
+export const embeddings: Endpoint = { ...jsonParsers(parseInSteps), createUsageReader };
 
 /**
  * Parses an embeddings request. The estimate counts each text as a message, and each token id as a token. There is no
@@ -76,11 +76,6 @@ export const embeddings: Endpoint = { parseRequest, parseInSteps, createUsageRea
  */
 function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new EmbeddingsRequest(scan));
-}
-
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** A reader for one answer, which is never a stream. */

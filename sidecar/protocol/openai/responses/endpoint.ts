@@ -12,12 +12,13 @@ import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { label, objectWith, TEXT, TextEvents } from '../../read-answer/text-events.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
 import { readImageUsage } from '../images/image-usage.ts';
 import { readTokenUsage } from '../token-usage.ts';
-import { parseInSteps, parseRequest } from './request.ts';
+import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 
 /** The `TurnDialect` of the responses API: how to read its history. */
@@ -26,7 +27,7 @@ export const turns: TurnDialect = {
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
 };
 
-export const responses: Endpoint = { parseRequest, parseInSteps, createUsageReader, tools, turns };
+export const responses: Endpoint = { ...jsonParsers(parseInSteps), createUsageReader, tools, turns };
 
 function toPiece(item: JsonObject): ConversationPiece {
   const { role, content, output } = item;

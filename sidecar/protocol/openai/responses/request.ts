@@ -1,11 +1,11 @@
 // Parses the cost and the caller from the body of POST /responses, in one pass and without copying.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { atOnce, type Steps } from '../../../../lib/runtime/slices.ts';
+import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { mapOf, parseExactly } from '../../json/json.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -57,11 +57,6 @@ const KEYS = new JsonKeyTable(['id']);
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ResponsesRequest(scan));
-}
-
-/** Like `parseInSteps`, but synchronous. */
-export function parseRequest(body: Buffer): ParsedRequest {
-  return atOnce(parseInSteps(new JsonScan(body)));
 }
 
 /** The fields read so far. */

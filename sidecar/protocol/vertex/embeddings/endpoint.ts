@@ -1,24 +1,20 @@
 // The `Endpoint` for `predict` of a model that embeds text.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { atOnce } from '../../../../lib/runtime/slices.ts';
 import { parseInstancesInSteps } from '../../gemini/embeddings/request.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import { JsonScan } from '../../json/json-scan.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import type { AnswerHead, Asked, Endpoint, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { jsonParsers } from '../../read-request/request-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
 
 export function predictEmbeddings(model: string): Endpoint {
-  return {
-    parseRequest: (body) => atOnce(parseInstancesInSteps(new JsonScan(body), model)),
-    parseInSteps: (scan) => parseInstancesInSteps(scan, model),
-    createUsageReader,
-  };
+  return { ...jsonParsers((scan) => parseInstancesInSteps(scan, model)), createUsageReader };
 }
 
 const ANSWER = shapeOf({

@@ -6,7 +6,7 @@ import { findRequested } from '../../../../core/prices/model-names.ts';
 import { messages } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { converse } from '../../../../sidecar/protocol/bedrock/converse/endpoint.ts';
 import { invoke } from '../../../../sidecar/protocol/bedrock/invoke/endpoint.ts';
-import { parseRequest as parseGenerate } from '../../../../sidecar/protocol/gemini/generate/request.ts';
+import { generate } from '../../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { images } from '../../../../sidecar/protocol/openai/images/endpoint.ts';
 import { responses } from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
@@ -21,7 +21,7 @@ const APIS = {
   images,
   converse: converse(CLAUDE, false),
   invoke: invoke(CLAUDE, false),
-  generate: { parseRequest: (body: Buffer) => parseGenerate(body, 'a', false) },
+  generate: generate('a', false),
 } satisfies Record<string, Pick<Endpoint, 'parseRequest'>>;
 
 function othersIn(api: keyof typeof APIS, fields: object | string): string[] {

@@ -1,12 +1,17 @@
 // How a lower cap gets into a body: one value changed or added, every other byte the same.
 
 import { describe, expect, it } from 'vitest';
-import { parseRequest as parseMessages } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
-import { parseRequest as parseGemini } from '../../../../sidecar/protocol/gemini/generate/request.ts';
+import { messages } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
+import { generate } from '../../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
-import { parseRequest as parseChat } from '../../../../sidecar/protocol/openai/chat/request.ts';
-import { parseRequest as parseResponses } from '../../../../sidecar/protocol/openai/responses/request.ts';
+import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
+import { responses } from '../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { ParsedRequest, RequestFacts } from '../../../../sidecar/protocol/protocol.ts';
+
+const parseChat = chat.parseRequest;
+const parseResponses = responses.parseRequest;
+const parseMessages = messages.parseRequest;
+const parseGemini = generate('gemini-2.5-flash', false).parseRequest;
 
 function factsOf(parsed: ParsedRequest): RequestFacts {
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);
@@ -56,12 +61,12 @@ describe('a lower cap', () => {
     ['{"generationConfig":{"topK":1}}', '{"generationConfig":{"maxOutputTokens":77,"topK":1}}'],
     ['{"generation_config":{"max_output_tokens":99}}', '{"generation_config":{"max_output_tokens":77}}'],
   ])('of generated content: %s', (body, sent) => {
-    expect(withCap((bytes) => parseGemini(bytes, 'gemini-2.5-flash', false), body)).toBe(sent);
+    expect(withCap(parseGemini, body)).toBe(sent);
   });
 
   it('is above what generated content may think', () => {
     const body = '{"generationConfig":{"thinkingConfig":{"thinkingBudget":512},"candidateCount":2}}';
-    const { output } = factsOf(parseGemini(Buffer.from(body), 'gemini-2.5-flash', false));
+    const { output } = factsOf(parseGemini(Buffer.from(body)));
     expect([output?.least, output?.answers]).toEqual([513, 2]);
   });
 

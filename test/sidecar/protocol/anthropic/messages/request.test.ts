@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/anthropic/messages/request.ts';
+import { messages as messagesEndpoint } from '../../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { message, text, tool } from '../../chat-content.ts';
 import { countContent, jsonBytes, reorder, toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
 
 function parse(body: string): ModelFacts {
-  return factsOf(parseRequest(Buffer.from(body)));
+  return factsOf(messagesEndpoint.parseRequest(Buffer.from(body)));
 }
 
 function problemOf(body: string): string | undefined {
-  const parsed = parseRequest(Buffer.from(body));
+  const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 
@@ -62,7 +62,7 @@ describe('a messages request', () => {
     ['{"mcp_servers":[{"url":"https://example.com"}]}', undefined, 1],
     ['{"tools":[{"type":"web_search_20260209","name":"web_search"},{"name":"mine"}]}', undefined, 1],
   ])('%s goes on with %s, and points to input: %s', (body, previousAnswer, references) => {
-    const parsed = parseRequest(Buffer.from(body));
+    const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
     const call = parsed.kind === 'parsed' ? parsed.facts.calls[0] : undefined;
     expect([call?.previousAnswer, call?.features?.references]).toEqual([previousAnswer, references]);
   });
@@ -72,7 +72,7 @@ describe('a messages request', () => {
       fc.property(reorder(messagesRequest), (request) => {
         const bytes = Buffer.from(JSON.stringify(request));
         const { model, stream, maxOutputTokens, user, session, features, body, usageSplice } = factsOf(
-          parseRequest(bytes),
+          messagesEndpoint.parseRequest(bytes),
         );
         expect({ model, stream, maxOutputTokens, user, session, input: toPlainInput(features) }).toEqual(
           referenceOf(request),

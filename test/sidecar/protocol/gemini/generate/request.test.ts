@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/gemini/generate/request.ts';
+import { generate } from '../../../../../sidecar/protocol/gemini/generate/endpoint.ts';
 import { toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
 
 function parse(request: object): ModelFacts {
-  return factsOf(parseRequest(Buffer.from(JSON.stringify(request)), 'gemini-4-neon', false));
+  return factsOf(generate('gemini-4-neon', false).parseRequest(Buffer.from(JSON.stringify(request))));
 }
 
 const HELLO = { role: 'user', parts: [{ text: 'hello' }] };
@@ -71,7 +71,7 @@ describe('a request to generate content', () => {
     ['with contents given twice', '{"contents":[],"contents":[]}', 'contents is given twice'],
     ['with a look-alike of a field', '{"generationconfig":{}}', 'as the API has them'],
   ])('is invalid when it is %s', (_name, body, problem) => {
-    const parsed = parseRequest(Buffer.from(body), 'm', false);
+    const parsed = generate('m', false).parseRequest(Buffer.from(body));
     expect(parsed.kind === 'invalid' && parsed.problem).toContain(problem);
   });
 });

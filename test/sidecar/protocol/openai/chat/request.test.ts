@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/openai/chat/request.ts';
+import { chat as chatEndpoint } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { message, text, tool } from '../../chat-content.ts';
 import { countContent, jsonBytes, reorder, toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
 
 function parse(body: string): ModelFacts {
-  return factsOf(parseRequest(Buffer.from(body)));
+  return factsOf(chatEndpoint.parseRequest(Buffer.from(body)));
 }
 
 function problemOf(body: string | Buffer): string | undefined {
-  const parsed = parseRequest(Buffer.from(body));
+  const parsed = chatEndpoint.parseRequest(Buffer.from(body));
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 

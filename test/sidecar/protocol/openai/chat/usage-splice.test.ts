@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { applySplices } from '../../../../../sidecar/protocol/json/body-splice.ts';
-import { parseRequest } from '../../../../../sidecar/protocol/openai/chat/request.ts';
+import { chat } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { jsonText } from '../../json-text.ts';
 
 /** What is sent for a body, and whether it was spliced. */
 function send(body: string): { readonly sent: string; readonly spliced: boolean; readonly isSame: boolean } {
   const bytes = Buffer.from(body);
-  const parsed = parseRequest(bytes);
+  const parsed = chat.parseRequest(bytes);
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);
   const { usageSplice } = parsed.facts;
   const sent = usageSplice === undefined ? parsed.facts.body : applySplices(bytes, [usageSplice]);

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/openai/embeddings/endpoint.ts';
+import { embeddings as embeddingsEndpoint } from '../../../../../sidecar/protocol/openai/embeddings/endpoint.ts';
 import { text } from '../../chat-content.ts';
 import { countContent, toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
 
 function parse(request: object): ModelFacts {
-  return factsOf(parseRequest(Buffer.from(JSON.stringify(request))));
+  return factsOf(embeddingsEndpoint.parseRequest(Buffer.from(JSON.stringify(request))));
 }
 
 const tokens = fc.array(fc.nat(200_000), { maxLength: 8 });
@@ -61,7 +61,7 @@ describe('an embeddings request', () => {
     ['with more tokens than are looked at', `{"input":[${'1,'.repeat(2_000_000)}1]}`, '2000000 numbers'],
     ['nested too deep', `{"input":${'['.repeat(100)}`, 'levels'],
   ])('is invalid when it is %s', (_name, body, problem) => {
-    const parsed = parseRequest(Buffer.from(body));
+    const parsed = embeddingsEndpoint.parseRequest(Buffer.from(body));
     expect(parsed.kind === 'invalid' && parsed.problem).toContain(problem);
   });
 });

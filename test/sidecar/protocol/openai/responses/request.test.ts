@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseRequest } from '../../../../../sidecar/protocol/openai/responses/request.ts';
+import { responses as responsesEndpoint } from '../../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import { item, message, text, tool } from '../../chat-content.ts';
 import { countContent, jsonBytes, reorder, toPlainInput } from '../../plain-input.ts';
 import { factsOf, type ModelFacts } from '../../transcript.ts';
 
 function parse(body: string): ModelFacts {
-  return factsOf(parseRequest(Buffer.from(body)));
+  return factsOf(responsesEndpoint.parseRequest(Buffer.from(body)));
 }
 
 function problemOf(body: string): string | undefined {
-  const parsed = parseRequest(Buffer.from(body));
+  const parsed = responsesEndpoint.parseRequest(Buffer.from(body));
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 
@@ -99,7 +99,7 @@ describe('a responses request', () => {
 
   it('is sent as the very buffer that came', () => {
     const body = Buffer.from('{"model":"m","stream":true}');
-    const parsed = parseRequest(body);
+    const parsed = responsesEndpoint.parseRequest(body);
     expect(parsed.kind === 'parsed' && [parsed.facts.body === body, parsed.facts.usageSplice]).toEqual([
       true,
       undefined,
