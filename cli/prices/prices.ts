@@ -2,10 +2,12 @@
 
 import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
+import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import type { DatedPrice, PriceBook } from '../../core/prices/list/price-book.ts';
 import { ANY_VARIANT, type MediumRates, type Price, type TierPrice } from '../../core/prices/price.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { type UnpricedModels, versionsFor } from '../../sidecar/protocol/meter/prices.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
@@ -13,7 +15,12 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { readPriceBook } from './price-book.ts';
-import { explainMissingPrice, sellerIn } from './sellers.ts';
+
+const SELLERS = PROVIDERS.filter(({ sellerAt }) => sellerAt !== undefined);
+type SellingProvider = (typeof SELLERS)[number];
+
+const MAX_NAMED = 8;
+const ADD_PRICE = 'add it with --prices (docs/reference/files.md#price-table)';
 
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
@@ -270,4 +277,34 @@ function unitPrice(variants: ReadonlyMap<string, number> | undefined): string | 
 
 function toUsdByName(micros: ReadonlyMap<string, number>): object {
   return Object.fromEntries([...micros].map(([name, amount]) => [name, toUsd(amount)]));
+}
+
+/** The provider in `PROVIDER/MODEL`; undefined if the word does not start with one. */
+function sellerIn(word: string): SellingProvider | undefined {
+  return SELLERS.find(({ name }) => word.startsWith(`${name}/`));
+}
+
+/** Says how calls are counted for a `MODEL` or `PROVIDER/MODEL` that has no price, and what to do. */
+function explainMissingPrice(
+  word: string,
+  book: PriceBook,
+  unpriced: UnpricedModels,
+  wallMs: number,
+): string {
+  const quoted = JSON.stringify(word);
+  const seller = sellerIn(word);
+  if (unpriced !== 'deny' && seller !== undefined && reportsCost(seller))
+    return `no price is known for ${quoted}, but ${seller.name} reports the cost of each call: limits in dollars reserve an estimate, then charge that cost. For a better estimate, ${ADD_PRICE}`;
+  const names = seller
+    ? []
+    : SELLERS.map(({ name }) => name).filter((name) => book.find(word, name)?.at(wallMs) !== undefined);
+  if (names.length === 0)
+    return `no price is known for ${quoted}, and limits in dollars deny it: run flyball prices update, or ${ADD_PRICE}`;
+  // Short names keep the line short.
+  const named = names.toSorted((a, b) => a.length - b.length);
+  return `the price of ${quoted} depends on its provider: write PROVIDER/MODEL, such as ${JSON.stringify(`${named[0]}/${word}`)}. It has a price at ${abbreviateList(named, MAX_NAMED)}`;
+}
+
+function reportsCost({ catalog, url, sellerAt }: SellingProvider): boolean {
+  return catalog?.reportsCost ?? (url !== undefined && sellerAt?.(url).billing === 'reported');
 }

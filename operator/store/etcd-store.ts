@@ -7,9 +7,9 @@ import { type CallTerms, type EtcdAddress, EtcdClient } from './etcd-client.ts';
 import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { rangeOf, readRange } from './etcd-range.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
-import { withPrefix } from './prefixed-store.ts';
 import {
   KEY_PREFIX,
+  type Reading,
   type Store,
   type StoreChange,
   type StoreHealth,
@@ -203,4 +203,31 @@ class EtcdUpkeep {
  */
 function unlessNeedless(error: unknown): void {
   if (!(error instanceof Problem && ['NOT_FOUND', 'FORBIDDEN'].includes(error.code))) throw error;
+}
+
+/**
+ * A view of `store` in which the keys below `prefix` appear below KEY_PREFIX. It accepts no other keys. This lets several
+ * installations share one etcd. All other code, and every backup, knows only KEY_PREFIX, so a backup can be restored
+ * below any prefix.
+ */
+function withPrefix(store: Store, prefix: string): Store {
+  const toStored = (key: string): string => prefix + key.slice(KEY_PREFIX.length);
+  const move = <Keyed extends { readonly key: string }>(each: Keyed): Keyed => ({
+    ...each,
+    key: toStored(each.key),
+  });
+  const fromStored = ({ revision, entries }: Reading): Reading => ({
+    revision,
+    entries: entries.map((entry) => ({ ...entry, key: KEY_PREFIX + entry.key.slice(prefix.length) })),
+  });
+  return {
+    get health() {
+      return store.health;
+    },
+    read: (key) => store.read(toStored(key)).then(fromStored),
+    write: (conditions, changes) => store.write(conditions.map(move), changes.map(move)),
+    lease: (ttlMs, lost) => store.lease(ttlMs, lost),
+    watch: (key, changed) => store.watch(toStored(key), (reading) => changed(fromStored(reading))),
+    close: () => store.close(),
+  };
 }

@@ -33,7 +33,7 @@ export type StoreChange =
  */
 export type Written = { readonly kind: 'written'; readonly revision: number } | { readonly kind: 'conflict' };
 
-/** The prefix of every key of Flyball. In etcd another one may replace it: see prefixed-store.ts. */
+/** The prefix of every key of Flyball. In etcd another one may replace it: see etcd-store.ts. */
 export const KEY_PREFIX = '/flyball/';
 
 /** The most conditions, and the most changes, of one write: etcd's own default. */

@@ -1,9 +1,9 @@
 // Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
 import type { Steps } from '../../../../lib/runtime/slices.ts';
-import { readObjectInSteps, takeType } from '../../json/json-fields.ts';
+import { readFields, readObjectInSteps, takeType } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
-import type { JsonScan } from '../../json/json-scan.ts';
+import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -16,10 +16,16 @@ import {
   readIsGiven,
   readModel,
   readText,
+  toId,
 } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { runnerOfTool } from './tool-types.ts';
-import { parseUserId, type UserId } from './user-id.ts';
+
+type UserId = { readonly user: string | undefined; readonly session: string | undefined };
+
+const USER_ID_FIELDS = new JsonKeyTable(['account_uuid', 'device_id', 'session_id']);
+/** `user_<hash>_account_<uuid or nothing>_session_<uuid>` */
+const LEGACY_USER_ID = /^(.+)_session_([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/is;
 
 const OPEN_ARRAY = 0x5b;
 
@@ -190,4 +196,29 @@ class MessagesRequest implements RequestReader<Field> {
       if (text !== undefined) this.userId = parseUserId(text);
     });
   }
+}
+
+/**
+ * Splits `metadata.user_id` into the end user, and the session that agents built on Anthropic's tooling put in it.
+ *
+ * Three shapes are known: JSON `{"device_id","account_uuid","session_id"}`, where the user is the account, or the device
+ * when there is no account; the older `user_…_account_…_session_<uuid>`; and anything else, which is a user.
+ */
+function parseUserId(text: string): UserId {
+  return (text.startsWith('{') ? parseJsonUserId(text) : undefined) ?? parseLegacyUserId(text);
+}
+
+function parseJsonUserId(text: string): UserId | undefined {
+  const scan = new JsonScan(Buffer.from(text));
+  const ids: { [Name in (typeof USER_ID_FIELDS.names)[number]]?: string | undefined } = {};
+  readFields(scan, USER_ID_FIELDS, (name) => {
+    ids[name] = readId(scan);
+  });
+  if (!scan.atEnd()) return undefined;
+  return { user: ids.account_uuid ?? ids.device_id, session: ids.session_id };
+}
+
+function parseLegacyUserId(text: string): UserId {
+  const [, user, session] = LEGACY_USER_ID.exec(text) ?? [];
+  return { user: toId(user ?? text), session };
 }
