@@ -2,11 +2,11 @@
 
 import { UNITS } from '../call/unit.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
-import { type Check, integer, isTimeMs, oneOf, optional, string } from '../common/value-checks.ts';
+import { integer, isTimeMs, oneOf, optional, string, type ValueCheck } from '../common/value-checks.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Question } from './approval.ts';
 
-type Checks<Of> = Readonly<Record<keyof Of, Check>>;
+type Checks<Of> = Readonly<Record<keyof Of, ValueCheck>>;
 
 /** The most characters of `what`. */
 export const MAX_WHAT = 512;
@@ -62,7 +62,7 @@ export function parseApprovals(data: unknown): Approval[] {
 
 function pick<Of>(checks: Checks<Of>, data: unknown): Of | undefined {
   const fields = mapOf(data);
-  const entries: [string, Check][] = Object.entries(checks);
+  const entries: [string, ValueCheck][] = Object.entries(checks);
   if (!entries.every(([name, isValid]) => isValid(fields[name]))) return undefined;
   return Object.fromEntries(entries.map(([name]) => [name, fields[name]])) as Of; // Each field was checked.
 }

@@ -1,12 +1,12 @@
 // Parses the JSON of a task, as it is stored and sent (format 1).
 
 import { parseJsonText } from '../common/json-text.ts';
-import { type Check, integer, isTimeMs, oneOf, optional, string } from '../common/value-checks.ts';
+import { integer, isTimeMs, oneOf, optional, string, type ValueCheck } from '../common/value-checks.ts';
 import { CALLER_ID, MAX_TTL_MS, TASK_ID, TASK_STATES, type Task } from './task.ts';
 
 const MAX_TASK_LENGTH = 4_096;
 
-const CHECKS: Readonly<Record<keyof Task, Check>> = {
+const CHECKS: Readonly<Record<keyof Task, ValueCheck>> = {
   id: (value) => typeof value === 'string' && TASK_ID.test(value),
   caller: (value) => typeof value === 'string' && CALLER_ID.test(value),
   member: optional(string()),
@@ -45,7 +45,7 @@ export function parseTask(text: string): Task | undefined {
 /**
  * Checks an object's fields. Unknown nested objects are rejected: they could take many times the memory of their text.
  */
-function having(checks: Readonly<Record<string, Check>>): Check {
+function having(checks: Readonly<Record<string, ValueCheck>>): ValueCheck {
   const entries = Object.entries(checks);
   return (value) =>
     value instanceof Object &&

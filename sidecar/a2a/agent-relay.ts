@@ -8,7 +8,7 @@ import { unavailable } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Governor } from '../call/governor.ts';
 import { NO_FACTS } from '../front-ends/http/caller.ts';
-import type { CallEnd, CallRelay, ForwardedCall } from '../front-ends/http/forwarded-call.ts';
+import type { CallRelay, ForwardedCall, ForwardedEnd } from '../front-ends/http/forwarded-call.ts';
 import type { ToolHead } from '../front-ends/http/tool-protocol.ts';
 import { taskCallerOf } from '../tasks/task-caller.ts';
 import {
@@ -89,7 +89,7 @@ class AgentRelay implements CallRelay {
     });
   }
 
-  keep(call: ForwardedCall, end: CallEnd): boolean {
+  keep(call: ForwardedCall, end: ForwardedEnd): boolean {
     const { remoteTasks, governor } = this.#context;
     const { a2a, upstream } = this.#request;
     const [task, delegation, sent] = [this.#task, this.#delegation, this.#sent];

@@ -7,7 +7,7 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 import { whenRead } from '../../protocol/when-read.ts';
-import type { CallEnd, ForwardedCall } from './forwarded-call.ts';
+import type { ForwardedCall, ForwardedEnd } from './forwarded-call.ts';
 
 /**
  * The most jobs that are tracked, about 2 KB each. Beyond that, the least recently renewed job is charged as reserved.
@@ -64,7 +64,7 @@ export class BackgroundJobs {
    * Takes over a call whose exchange has ended, if its answer reports that it is still running. Otherwise returns
    * false, and the caller must settle the call.
    */
-  keep(owner: Omit<JobKey, 'id'>, call: KeptCall, { status, reader, served }: CallEnd): boolean {
+  keep(owner: Omit<JobKey, 'id'>, call: KeptCall, { status, reader, served }: ForwardedEnd): boolean {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
     const name = nameOf({ ...owner, id: job.id });

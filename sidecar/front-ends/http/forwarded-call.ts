@@ -11,7 +11,7 @@ import type { Dispatcher } from '../../transport/http1/dispatcher.ts';
 import { chargeOf, type EndedCall } from './call-charge.ts';
 
 /** How the call ended. */
-export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | 'mostOutput'>;
+export type ForwardedEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | 'mostOutput'>;
 
 /** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
@@ -32,7 +32,7 @@ export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
   /** Why it did not send the request. Set before `onError` is called. */
   readonly denial: Denial | undefined;
   /** Called when the response has ended. True: the relay settles the call later. */
-  keep(call: ForwardedCall, end: CallEnd): boolean;
+  keep(call: ForwardedCall, end: ForwardedEnd): boolean;
 }
 
 export class ForwardedCall {
@@ -71,7 +71,7 @@ export class ForwardedCall {
   }
 
   /** Settles the call. Call this once. */
-  settle(end: CallEnd): void {
+  settle(end: ForwardedEnd): void {
     const { metered, timed, isRefunded, isUnrun } = this.#meters;
     const { outcome, status, failure } = end;
     const tool = isUnrun?.(status) ? undefined : this.#meters.tool;

@@ -8,7 +8,7 @@ import {
   type KeptCall,
   MAX_JOBS,
 } from '../../../../sidecar/front-ends/http/background-jobs.ts';
-import type { CallEnd } from '../../../../sidecar/front-ends/http/forwarded-call.ts';
+import type { ForwardedEnd } from '../../../../sidecar/front-ends/http/forwarded-call.ts';
 import type { UsageReader } from '../../../../sidecar/protocol/protocol.ts';
 import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 
@@ -53,7 +53,7 @@ function createCall(): CountedCall {
   return call;
 }
 
-function endOf(update: JobUpdate | undefined, status = 200): CallEnd {
+function endOf(update: JobUpdate | undefined, status = 200): ForwardedEnd {
   return { outcome: 'complete', wasSent: true, status, reader: readerOf(update), isBackground: true };
 }
 
