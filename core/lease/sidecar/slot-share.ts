@@ -14,7 +14,7 @@
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { endShare, setSlotShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { type BucketOfCall, type SlotAnswer, type SlotReport } from '../protocol/share-messages.ts';
+import type { BucketOfCall, SlotAnswer, SlotReport } from '../protocol/share-messages.ts';
 import type { ShareContext } from './share.ts';
 
 export type SlotContext = Pick<ShareContext, 'buckets' | 'standings' | 'keys' | 'tuning' | 'hurry'> & {

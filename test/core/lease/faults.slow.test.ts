@@ -79,8 +79,8 @@ describe("a missing sidecar's allowance stays set aside", () => {
 });
 
 /** Makes so many calls at once, and lets time pass. */
-function burst(world: SharedWorld, at: number, calls: number, ms: number, units = 1): void {
-  for (let call = 0; call < calls; call++) world.call(at, { units });
+function burst(world: SharedWorld, at: number, calls: number, ms: number): void {
+  for (let call = 0; call < calls; call++) world.call(at);
   world.run(ms);
 }
 
@@ -130,15 +130,21 @@ it.each([
   const [sidecars, units] = [5, 200];
   const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
   const world = new SharedWorld({ seed, rule, sidecars });
-  for (let at = 0; at < sidecars; at++) burst(world, at, 2, MINUTE_MS, units / 2);
+  const callAll = (ms: number): void => {
+    for (let at = 0; at < sidecars; at++) {
+      for (let call = 0; call < 3; call++) world.call(at, { units });
+      world.run(ms);
+    }
+  };
+  callAll(MINUTE_MS);
   for (let outage = 0; outage < 3; outage++) {
     world.killOwner();
-    for (let at = 0; at < sidecars; at++) world.call(at, { units });
+    callAll(0);
     // Long enough for every allowance to refill one such call.
     world.run(world.choices.between(7, 10) * MINUTE_MS);
-    for (let at = 0; at < sidecars; at++) burst(world, at, 3, 0, units);
+    callAll(0);
     world.startOwner();
-    for (let at = 0; at < sidecars; at++) burst(world, at, 3, 20_000, units);
+    callAll(20_000);
   }
   expect(excessOf(rule, world.calls)).toBeGreaterThan(0);
   expect(excessOf(rule, world.calls)).toBeLessThanOrEqual(sidecars * units);

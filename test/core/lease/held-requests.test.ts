@@ -26,6 +26,7 @@ it.each([
 
 it('an owner takes as many requests of one sidecar as a queue holds, beside calls that run', () => {
   const requests = new ReserveRequests();
-  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) requests.add({ request: { id } } as OpenRequest);
+  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1)
+    requests.open.set(id, { request: { id } } as OpenRequest);
   expect(requests.isFull).toBe(false);
 });

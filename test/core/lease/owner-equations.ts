@@ -36,14 +36,14 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
 function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<Slot, number> {
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<Slot, number>();
-  for (const { requests } of sessions.values())
-    for (const { state, request, isWithheld } of requests.open.values()) {
-      if (state.kind !== 'granted') continue;
-      for (const [at, slot] of state.chain.slots.entries()) {
-        const cost = request.cost[state.chain.chargeAt[at] as number] as number;
-        if (isWithheld || buckets.isGauge(slot)) units.set(slot, (units.get(slot) ?? 0) + cost);
-      }
+  const open = sessions.values().flatMap(({ requests }) => requests.open.values());
+  for (const { state, request, isWithheld } of open) {
+    if (state.kind !== 'granted') continue;
+    for (const [at, slot] of state.chain.slots.entries()) {
+      const cost = request.cost[state.chain.chargeAt[at] as number] as number;
+      if (isWithheld || buckets.isGauge(slot)) units.set(slot, (units.get(slot) ?? 0) + cost);
     }
+  }
   return units;
 }
 

@@ -378,6 +378,7 @@ export class SharedWorld {
   #serve(): void {
     const owner = this.#owner;
     if (owner === undefined) return;
+    if (this.ownerClockAheadMs !== 0) this.auditor.except("the owner's clock is wrong");
     if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
     const due = owner.takeDueUse();
     this.#save(due);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Headroom } from '../../../core/lease/owner/headroom.ts';
+import { Headroom } from '../../../../core/lease/owner/headroom.ts';
 
 const BURST = 100;
 const PER_MS = 0.1;
