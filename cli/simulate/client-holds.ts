@@ -2,6 +2,7 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
+import { toToolCallHold } from '../../sidecar/call/deadline.ts';
 import type { RepeatableCall } from '../../sidecar/call/denied-callers.ts';
 import { holdOf } from '../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
@@ -15,9 +16,9 @@ export const SDK_TIMEOUT_MS = 600_000;
  */
 export function createClientHolds(timeoutMs: number): (call: Call) => HoldPolicy {
   const ofModels = holdOf({ timeoutHeaders: ['timeout'] }, new Map([['timeout', String(timeoutMs / 1_000)]]));
-  const ofAnswers = { ...ofModels, hasKnownTimeout: true, prefersHold: true };
+  const ofToolCalls = toToolCallHold(ofModels);
   return ({ isFromModel, toolNames }) =>
-    isFromModel ? ofAnswers : toolNames.length > 0 ? MCP_HOLD : ofModels;
+    isFromModel ? ofToolCalls : toolNames.length > 0 ? MCP_HOLD : ofModels;
 }
 
 /** A call of the client with this number. A later one with the same number counts as its retry. */

@@ -19,7 +19,7 @@ export type HoldPolicy = {
   readonly prefersHold?: boolean | undefined;
   /** A further bound on extended holds, for a client whose timeout is assumed rather than announced. */
   readonly maxExtendedHoldMs?: number | undefined;
-  /** The longest wait for a person's approval, including any holds. Omitted if the client's timeout is unknown. */
+  /** The longest wait for a person's approval, including any holds. If omitted, a timeout is assumed. */
   readonly maxApprovalWaitMs?: number | undefined;
   /** How long the request has been held so far. It is already deducted from the client's bounds, but not a limit's. */
   readonly alreadyHeldMs?: number | undefined;
@@ -33,7 +33,7 @@ export function deductWait(hold: HoldPolicy, waitedMs: number): HoldPolicy {
   return { ...hold, maxHoldMs: Math.max(0, hold.maxHoldMs - waitedMs) };
 }
 
-/** The longest hold that the client allows, including extended holds. */
+/** The longest extended hold that the client allows. It also bounds waits for rules and owners. */
 export function longestHoldMs({ maxHoldMs, maxExtendedHoldMs = maxHoldMs }: HoldPolicy): number {
   return Math.min(maxHoldMs, maxExtendedHoldMs);
 }

@@ -65,9 +65,13 @@ export interface StepRun {
   review?(denied: DenyObjection): Objection | undefined;
   /** Called when a wait that this step requested ends, for any reason. */
   cancel?(): void;
-  /** Returns what the step has acquired for the calls, except `kept`, because they are not sent now. */
+  /**
+   * Returns what the step has acquired for the calls, except `kept`, because they are not sent now. It must be
+   * idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for a
+   * `lookup` wait.
+   */
   release?(kept: Kept): void;
-  /** Called when the calls are denied, or with undefined when they are allowed. */
+  /** Called when the calls are denied, or with undefined when they are allowed. Not if they are abandoned or read again. */
   decided?(denial: Denial | undefined): void;
   /** Receives the status and headers of the upstream's response. Returns the headers for the client. */
   answered?(status: number, fields: Fields): Fields;

@@ -46,7 +46,10 @@ export function longestApprovalWaitMs({ maxHoldMs, maxApprovalWaitMs }: HoldPoli
   return maxApprovalWaitMs ?? Math.min(maxHoldMs, ASSUMED_TIMEOUT_MS);
 }
 
-/** The policy for the tool calls in a model's response, given that of the model call. It always prefers a hold. */
+/**
+ * The policy for the tool calls in a model's response, given that of the model call. It always prefers a hold, and
+ * treats an assumed timeout as known.
+ */
 export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
   const { maxHoldMs, hasKnownTimeout } = hold;
   const { maxExtendedHoldMs = hasKnownTimeout ? maxHoldMs : ASSUMED_TIMEOUT_MS } = hold;

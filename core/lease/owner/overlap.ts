@@ -6,7 +6,7 @@
 // The owner's bucket refills into that room. Otherwise one disconnected sidecar could block the whole limit. But the
 // sidecar may turn out not to have had its share, or not to have refilled. Then only what exceeds the overlap comes back.
 //
-// Example: a burst of 600, and an allowance of 0.5. A lease of 200 is lost, and the sidecar stays disconnected.
+// Example: a burst of 600, and an allowance of 0.5. A reply that leases 200 never arrives.
 //
 //   after a minute                             leased 200   refilled 300   overlap 200   the owner's level 300
 //   the sidecar spends 300, the owner grants 300                                         the owner's level   0

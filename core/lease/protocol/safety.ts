@@ -58,7 +58,7 @@ export const DISCONNECTED_AFTER = 0.8;
 export const DISCONNECTION_SWEEP_MS = 150;
 export const DISCONNECTION_STEP_MS = 50;
 
-/** A sidecar that is silent for this long is forgotten. So a new owner assumes no longer outage. */
+/** A sidecar that is silent for this long is forgotten. So a new owner assumes that no outage lasts longer. */
 export const LONGEST_OUTAGE_MS = 86_400_000;
 
 /**
@@ -78,7 +78,7 @@ export const SMALL_LEASED_FRACTION = 0.25;
 /** A share is lost with its sidecar, so a slow rate leases only what refills in this time. */
 export const LEASED_REFILL_MS = 6 * 3_600_000;
 
-/** A sidecar may hold this multiple of its target share. Times LEASED_FRACTION, it must not exceed 1. */
+/** A sidecar may hold this multiple of its target share. SLACK × LEASED_FRACTION must not exceed 1. */
 export const SLACK = 1.1;
 
 // ---- Budgets. If a connected sidecar dies, the owner takes back the part of its share that is certainly unspent. ----

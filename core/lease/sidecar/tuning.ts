@@ -1,6 +1,6 @@
 // A sidecar's tuning: how often it reports, retries and saves, and how long its calls wait.
-// No limit is exceeded under other values, and owners need not know them: see test/core/lease/tuning.slow.test.ts.
-// The constants that do keep a limit are in protocol/safety.ts.
+// No limit is exceeded under other values, as long as fractions stay fractions, and owners need not know them.
+// See test/core/lease/tuning.slow.test.ts. The constants that do keep a limit are in protocol/safety.ts.
 
 /** The defaults. */
 export const SIDECAR_TUNING = {
@@ -23,9 +23,9 @@ export const SIDECAR_TUNING = {
   smallGrants: 10,
 
   // ---- Pacing ----
-  /** The next report waits this long for the answer to the last one, and batches what comes up. Longer is late. */
+  /** The next report waits this long for a reply to the last one, and batches changes. A slower reply counts as late. */
   usualAnswerMs: 100,
-  /** The pause between two reports is this multiple of the lateness, up to a bound that is less than a grant is valid. */
+  /** The pause between two reports is this multiple of the lateness, up to a bound that is shorter than GRANT_MS. */
   pausePerLateness: 4,
   maxPauseMs: 900,
   /** After the sidecar uses its round, other calls wait at most this long for the answer. */
@@ -61,7 +61,10 @@ export const SIDECAR_TUNING = {
   // ---- The saved state. It shows less than the sidecar has, so that most calls and answers need no write. ----
   /** The shortest interval between writes that a restart does not depend on. */
   saveMs: 500,
-  /** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
+  /**
+   * The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units.
+   * Each must be at most 1, or a restart would restore more than the sidecar had.
+   */
   savedAllowance: 0.8,
   savedSlow: 15 / 16,
   savedFast: 0.5,

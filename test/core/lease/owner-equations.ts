@@ -36,7 +36,7 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
 function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<Slot, number> {
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<Slot, number>();
-  const open = sessions.values().flatMap(({ requests }) => requests.open.values());
+  const open = [...sessions.values()].flatMap(({ requests }) => [...requests.open.values()]);
   for (const { state, request, isWithheld } of open) {
     if (state.kind !== 'granted') continue;
     for (const [at, slot] of state.chain.slots.entries()) {

@@ -66,7 +66,7 @@ it('a thousand agents at 200 sidecars that announce a deadline and start in the 
   world.run(2_000);
   for (let at = 0; at < 1_000; at++)
     world.agenda.at(world.nowMs + at, () =>
-      world.call(at % 200, { isHeldFirst: true, by: { agent: `a${at}` } }),
+      world.call(at % 200, { prefersHold: true, by: { agent: `a${at}` } }),
     );
   const calls = world.run(15_000);
   expect(allowedOf(calls)).toHaveLength(1_000);

@@ -53,7 +53,7 @@ export type Wish = {
   /** Left out: each sidecar has an agent of its own. */
   readonly by?: Partial<Call>;
   /** Its client announces a deadline. */
-  readonly isHeldFirst?: boolean;
+  readonly prefersHold?: boolean;
   readonly units?: number;
   readonly used?: number;
   readonly lastsMs?: number;
@@ -151,7 +151,7 @@ export class SharedWorld {
 
   call(
     at: number,
-    { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, isHeldFirst }: Wish = {},
+    { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, prefersHold }: Wish = {},
   ): void {
     const sidecar = this.#sidecar(at);
     if (sidecar.isDead) return;
@@ -163,7 +163,7 @@ export class SharedWorld {
       call,
       cost: costOf({ [unit]: units }),
       metering: 'complete',
-      hold: { maxHoldMs: 60_000, hasKnownTimeout: isHeldFirst, prefersHold: isHeldFirst },
+      hold: { maxHoldMs: 60_000, hasKnownTimeout: prefersHold, prefersHold },
       callerHash: () => hash,
     } as const;
     sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end }) => {
