@@ -56,6 +56,7 @@ export class Auditor {
   constructor(rule: LimitRule) {
     this.#rule = rule;
     if (rule.overrides !== undefined || rule.spansClusters) this.edited();
+    if (rule.idleMs !== undefined) this.except('an idle key starts again');
   }
 
   /** Records that an exception of the guarantees applies from now on. The equations are still asserted. */
