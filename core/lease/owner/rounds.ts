@@ -77,7 +77,7 @@ export class Rounds {
     { perMs }: SharedLimit,
     nowMs: number,
   ): number {
-    const { earlyMs, minTaken, cushion, roundMs } = this.#tuning.rounds;
+    const { earlyMs, minTaken } = this.#tuning.rounds;
     const { taken, hasLacked } = this.#tallyOf(id);
     const size = Math.max(1, level + room);
     this.forget(id);
@@ -85,9 +85,8 @@ export class Rounds {
     if (!hasLacked && !(isBusy && taken > 0)) return 0;
     const all = this.#units + units;
     const weight = Math.max(minTaken, (taken * (this.#rounds.size + 1)) / all);
-    const missing = all + cushion * Math.min(size, perMs * roundMs) - level;
     const waitMs = Math.floor(
-      Math.min((this.#scale * slowness * weight * missing) / perMs, this.#tuning.shares.maxDeniedMs),
+      Math.min((this.#scale * slowness * weight * (all - level)) / perMs, this.#tuning.shares.maxDeniedMs),
     );
     if (waitMs <= 0) return 0;
     this.#rounds.set(id, { atMs: nowMs + waitMs, units });

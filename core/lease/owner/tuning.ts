@@ -93,8 +93,6 @@ export const OWNER_TUNING = {
     endMs: 2_000,
     /** A sidecar that got nothing waits as if it had got this fraction of a round. */
     minTaken: 0.25,
-    /** Rounds leave this fraction of the bucket, or of one round if that is less: sidecars do not arrive evenly. */
-    cushion: 0.25,
     /** Waits halve in about this time while the bucket is full. Faster scaling makes sidecars arrive in waves. */
     scalingMs: 1_100,
     minScale: 0.01,
