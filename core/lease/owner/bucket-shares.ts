@@ -375,6 +375,7 @@ export class BucketShares implements BucketStatus {
     this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
     if (report.isOver) this.#closeAccount(account, nowMs);
     this.#updateFree(returned, nowMs);
+    overlap.endReport();
     return spent;
   }
 

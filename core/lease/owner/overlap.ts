@@ -18,7 +18,7 @@ import { ROUNDING } from '../protocol/safety.ts';
 
 /** The overlap of one account. It is 0 while the sidecar is connected. */
 export class Overlap {
-  /** The last overlap; Infinity after a report. */
+  /** The last overlap; Infinity from `settle` until the next `update` or `endReport`. */
   #last = 0;
   /** How much it has grown with time. The owner's bucket may have refilled that many units. */
   #grown = 0;
@@ -46,5 +46,10 @@ export class Overlap {
     this.#grown = 0;
     this.#refilled = 0;
     return units;
+  }
+
+  /** Call this after the report is applied. If no overlap was assumed meanwhile, all of the next one frees room. */
+  endReport(): void {
+    if (this.#last === Number.POSITIVE_INFINITY) this.#last = 0;
   }
 }

@@ -108,7 +108,7 @@ export const OWNER_TUNING = {
     frequent: 0.25,
   },
   slots: {
-    /** A share is twice the most calls that its sidecar ran at once, but at least this. That bounds what a lost sidecar blocks. */
+    /** A share is twice its sidecar's peak, but at least this. That bounds what a lost sidecar blocks. */
     minShare: 8,
     /** The longest that a call waits for recalled slots. */
     recallMs: 1_000,

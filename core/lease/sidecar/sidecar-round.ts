@@ -27,7 +27,7 @@ export class SidecarRound {
     this.#atMs = undefined;
   }
 
-  /** Call this when the share is reported. If the round has come, that report uses it, and has `answerMs` for its answer. */
+  /** Call this when the share is reported. If the round has come, that report uses it for up to `answerMs`. */
   use(answerMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + answerMs;

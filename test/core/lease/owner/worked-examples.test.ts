@@ -80,3 +80,15 @@ it('overlap.ts: a void lease comes back only as far as it exceeds the overlap', 
   overlap.update(200, 300);
   expect([overlap.settle(200), overlap.settle(250)]).toEqual([200, 200]);
 });
+
+it.each([
+  ['counts for nothing if it comes with the report', true, 0],
+  ['counts in full if none was assumed at the report', false, 200],
+])('overlap.ts: a jump of the overlap %s', (_, isWithReport, charged) => {
+  const overlap = new Overlap();
+  overlap.settle(0);
+  if (isWithReport) overlap.update(200, 300);
+  overlap.endReport();
+  overlap.update(200, 300);
+  expect(Math.abs(overlap.settle(200))).toBe(charged);
+});
