@@ -65,7 +65,11 @@ it('50 sidecars and 2 replicas send each notice once, also after a takeover', as
   await callAll(null);
   await slack.shown('has reached 50 %');
   await callAll('BUDGET_EXHAUSTED');
-  await slack.shown('is used up:');
+  // On a slow machine, a call that timed out can refund its unit after the last denial. So the calls continue.
+  await until(
+    () => callAll('BUDGET_EXHAUSTED'),
+    () => slack.texts.some((text) => text.includes('is used up:')),
+  );
   await act(replicas[0].healthPort, 'stop');
   await slack.shown('Stopped by ben');
   await alertmanager.firing('FlyballBudgetUsedUp', 'FlyballStop');
