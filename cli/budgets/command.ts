@@ -65,7 +65,7 @@ export const budget = adminCommand({
       ),
     },
   },
-  run: async ({ settings, words, rest, terminal }, at) => {
+  run: async ({ settings, words, rest, terminal, program }, at) => {
     const wish = readBudgetArguments([...words, ...rest], settings);
     const { state, pid, namespace: given, allNamespaces }: Place = settings;
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
@@ -79,7 +79,7 @@ export const budget = adminCommand({
     ]);
     const isShort = namespace !== undefined && wish.limit.split('/').length === 2;
     const limit = isShort ? `${namespace}/${wish.limit}` : wish.limit;
-    const toCommand = (typed: string): string => `${at.program} budget ${typed}${places.join('')}`;
+    const toCommand = (typed: string): string => `${program} budget ${typed}${places.join('')}`;
     return at.withAdmin(
       () => machineBudgets(terminal, { state, pid }),
       (admin) => runBudgetCommand({ by, admin, terminal, toCommand }, { ...wish, limit }, settings),

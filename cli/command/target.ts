@@ -12,8 +12,6 @@ import { systemUser } from './system-user.ts';
 /** Where a command acts. Nothing is contacted until a method is called, so check the arguments first. */
 export type Target = {
   readonly kind: 'machine' | 'control' | 'cluster';
-  /** `flyball` or `kubectl flyball`. */
-  readonly program: string;
   /** The address that --control gave. */
   readonly control?: URL | undefined;
   /** The name under which the user's actions are recorded. */
@@ -67,7 +65,6 @@ export function adminCommand<Own extends ReturnType<typeof controlFlag>, Cluster
 function toTarget(control: URL | undefined): Target {
   return {
     kind: control === undefined ? 'machine' : 'control',
-    program: 'flyball',
     control,
     user: async () => systemUser(),
     namespace: async () => undefined,

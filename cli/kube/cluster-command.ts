@@ -56,7 +56,6 @@ export function inCluster({ definition }: AdminCommand<SettingsTable, SettingsTa
       const kubectl = new Kubectl(invocation.settings);
       return definition.run(invocation, {
         kind: 'cluster',
-        program: 'kubectl flyball',
         user: () => kubectl.currentUser(),
         namespace: () => kubectl.currentNamespace(),
         withAdmin: (_, use, namespace) => withClusterAdmin(kubectl, namespace, use),

@@ -82,7 +82,7 @@ export const stop = adminCommand({
     lastFlags: END_FLAGS,
   },
   positionals: NO_TARGET_ARGUMENT,
-  run: async ({ settings, terminal }, at) => {
+  run: async ({ settings, terminal, program }, at) => {
     checkTyping(settings);
     // Of two invalid flags, the programs report different ones first.
     if (at.kind !== 'cluster') readTarget(settings);
@@ -98,7 +98,7 @@ export const stop = adminCommand({
             ? 'flyball run, serve and mcp of this user on this machine'
             : 'sidecar of the control plane';
         terminal.out(
-          `${describeStop(action)}\nThis holds for every ${reach}. To undo it: ${toResume(target, at)}\n`,
+          `${describeStop(action)}\nThis holds for every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
         );
         return EXIT.ok;
       },
@@ -130,7 +130,7 @@ export const resume = adminCommand({
     table: CLUSTER_TARGET_FLAGS,
   },
   positionals: NO_TARGET_ARGUMENT,
-  run: async ({ settings, terminal }, at) => {
+  run: async ({ settings, terminal, program }, at) => {
     const { target, by } = await readSubject(settings, at);
     return at.withAdmin(
       () => machineStops(terminal),
@@ -151,7 +151,7 @@ export const resume = adminCommand({
             `there is no stop of ${describeTarget(target)} ${placeOf(at)}; one in a policy is lifted by editing the policy\n`,
           );
         for (const other of activeAt(await admin.stops(), atMs))
-          terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target, at)}\n`);
+          terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target, program, at)}\n`);
         return isLifted ? EXIT.ok : EXIT.problems;
       },
       namespaceOfStop({ target, by }),
@@ -224,7 +224,7 @@ async function readSubject(
 }
 
 /** The command line that lifts the stop of a target. */
-function toResume(target: StopTarget, { kind, program, control }: Target): string {
+function toResume(target: StopTarget, program: string, { kind, control }: Target): string {
   const isEverywhere = kind === 'cluster' && target.namespace === undefined && Object.keys(target).length > 0;
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return `${program} resume ${toTargetFlags(target)}${isEverywhere ? ' -A' : place}`;
