@@ -28,8 +28,8 @@ export type HoldPolicy = {
 /** The call is allowed or denied immediately. */
 export const NO_HOLD: HoldPolicy = { maxHoldMs: 0 };
 
-/** Returns the policy with `waitedMs` deducted from its longest hold. */
-export function deductWait(hold: HoldPolicy, waitedMs: number): HoldPolicy {
+/** Returns the policy, or a reserve request, with `waitedMs` deducted from its longest hold. */
+export function deductWait<Hold extends HoldPolicy>(hold: Hold, waitedMs: number): Hold {
   return { ...hold, maxHoldMs: Math.max(0, hold.maxHoldMs - waitedMs) };
 }
 

@@ -3,13 +3,14 @@
 // - No new call is granted before the owner has the sidecar's policies, and the grants of earlier owners have expired.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
+import { deductWait } from '../../chain/hold-policy.ts';
 import type { Decision, Woken } from '../../decide/decision.ts';
 import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
 import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { HeldCall } from '../../queue/hold-queue.ts';
-import { afterWait, type ReserveRequest, type SidecarReport } from '../protocol/reserve-messages.ts';
+import type { ReserveRequest, SidecarReport } from '../protocol/reserve-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { ChunkHolder } from './chunk-holder.ts';
@@ -189,7 +190,7 @@ export class ReserveHandler {
   }
 
   #decide(open: OpenRequest, nowMs: number): void {
-    const request = afterWait(open.request, nowMs - open.sinceMs);
+    const request = deductWait(open.request, nowMs - open.sinceMs);
     const decideRequest = toDecideRequest(request, (rule) =>
       this.#owner.weightOf(open.sidecar, request.call.tenant, rule),
     );

@@ -191,8 +191,3 @@ export type OwnerReply = ShareAnswers & {
    */
   readonly holdsMs?: number;
 };
-
-/** Returns the request with `waitedMs` deducted from its longest hold. */
-export function afterWait(request: ReserveRequest, waitedMs: number): ReserveRequest {
-  return { ...request, maxHoldMs: Math.max(0, request.maxHoldMs - waitedMs) };
-}

@@ -4,8 +4,8 @@
 
 import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
+import { deductWait } from '../../chain/hold-policy.ts';
 import {
-  afterWait,
   type OwnerReply,
   REPORT_BOUNDS,
   type ReserveEnd,
@@ -172,7 +172,7 @@ export class ReserveClient {
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
     const asks = this.#takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.asks, nowMs).map(
-      ({ request, sinceMs }) => afterWait(request, nowMs - sinceMs),
+      ({ request, sinceMs }) => deductWait(request, nowMs - sinceMs),
     );
     this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
