@@ -42,11 +42,31 @@ capabilities: {drop: [ALL]}
 seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
+{{- /* "true" on OpenShift, otherwise empty. `helm template` needs --api-versions security.openshift.io/v1. */}}
+{{- define "flyball.isOpenShift" -}}
+{{ if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}true{{ end }}
+{{- end }}
+
+{{- /* The securityContext of a pod that writes to a volume, or whose image may name no user. OpenShift assigns these ids
+from the namespace's range, and rejects any others. */}}
+{{- define "flyball.podSecurityContext" -}}
+{{ if include "flyball.isOpenShift" . }}{runAsNonRoot: true}{{ else }}{runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}{{ end }}
+{{- end }}
+
+{{- /* The egress rule of a NetworkPolicy for DNS. OpenShift's name servers listen on port 5353. */}}
+{{- define "flyball.dnsEgress" -}}
+{{- $port := include "flyball.isOpenShift" . | empty | ternary 53 5353 -}}
+{ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]}
+{{- end }}
+
 {{- /* Labels and annotations of the pods of a component. No version label, so etcd does not restart on upgrades. */}}
 {{- define "flyball.podMetadata" -}}
 {{- $own := dict "app.kubernetes.io/component" .component "flyball.dev/inject" "disabled" -}}
 labels: {{- merge $own (include "flyball.selector" .root | fromYaml) .root.Values.podLabels | toYaml | nindent 2 }}
-{{- with merge (.annotations | default dict) .root.Values.podAnnotations }}
+{{- $platform := dict }}
+{{- /* A more permissive constraint of the service account, such as anyuid, would assign no ids. */}}
+{{- if include "flyball.isOpenShift" .root }}{{ $platform = dict "openshift.io/required-scc" "restricted-v2" }}{{ end }}
+{{- with merge (.annotations | default dict) .root.Values.podAnnotations $platform }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}

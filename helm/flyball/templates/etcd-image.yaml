@@ -27,7 +27,7 @@ spec:
       {{- include "flyball.podSpec" (dict "root" . "component" "etcd-image") | nindent 6 }}
       automountServiceAccountToken: false
       restartPolicy: Never
-      securityContext: {runAsUser: 65532, runAsGroup: 65532}
+      securityContext: {{ include "flyball.podSecurityContext" . }}
       {{- if $pullsOwn }}
       initContainers:
       - name: flyball

@@ -61,7 +61,7 @@ spec:
     spec:
       {{- include "flyball.podSpec" (dict "root" . "component" "etcd") | nindent 6 }}
       automountServiceAccountToken: false
-      securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
+      securityContext: {{ include "flyball.podSecurityContext" . }}
       {{- if $several }}
       # Replaces a member that has lost its data.
       initContainers:

@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-{{- $dns := dict "ports" (list (dict "port" 53 "protocol" "UDP") (dict "port" 53 "protocol" "TCP")) }}
+{{- $dns := include "flyball.dnsEgress" . | fromYaml }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
