@@ -182,6 +182,7 @@ export class ControlReplica implements ClaimUser {
       shards: this.#shards.states,
       sidecars: this.#register.connected,
       missing: this.#register.missing,
+      hub: this.#options.hubLink?.state,
     };
   }
 

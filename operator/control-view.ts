@@ -1,5 +1,6 @@
 // The response to `GET /v1/control`: replicas, shard owners and sidecars.
 
+import type { HubLinkState } from './clusters/hub-link.ts';
 import type { ReplicaMember } from './membership/cluster-layout.ts';
 import type { SourceState } from './registry/publisher.ts';
 import { type ReplicaState, savedShards, storeSilentMs } from './replica-state.ts';
@@ -20,6 +21,8 @@ export type ControlView = {
   readonly storeSilentMs: number | undefined;
   /** Why the replica is refused, if `store` is `foreign`. */
   readonly storeProblem?: string;
+  /** The link to the hub, if the cluster has one. */
+  readonly hub?: HubLinkState;
   readonly directory: SourceState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<ReplicaMember, 'address' | 'healthPort'>)[];
@@ -50,6 +53,7 @@ export function toControlView(state: ReplicaState): ControlView {
     store: store.kind,
     storeSilentMs: storeSilentMs(state),
     ...(store.kind === 'foreign' && { storeProblem: store.problem }),
+    ...(state.hub && { hub: state.hub }),
     directory: source,
     publisher: cluster?.holders.get('publisher')?.replica,
     replicas: [...(cluster?.members ?? [])].map(([name, { address, healthPort }]) => ({

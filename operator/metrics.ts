@@ -3,6 +3,16 @@
 import { NOTICE_METRICS } from '../lib/notices/notice-metrics.ts';
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../lib/runtime/instruments.ts';
 
+const CERTIFICATES = [
+  'server',
+  'ca',
+  'etcd-client',
+  'etcd-server',
+  'etcd-ca',
+  'hub-client',
+  'hub-ca',
+] as const;
+
 export const CONTROL_METRICS = {
   sidecars: {
     name: 'flyball_control_sidecars',
@@ -88,6 +98,27 @@ export const CONTROL_METRICS = {
     unit: 'seconds',
     labels: {},
     doc: 'How long etcd has not answered; 0 when it does',
+  },
+  hubOutage: {
+    name: 'flyball_control_hub_outage_seconds',
+    type: 'gauge',
+    unit: 'seconds',
+    labels: {},
+    doc: 'How long draws from the hub have been failing; 0 while they succeed, and for the first 10 s. Only with `--hub`',
+  },
+  certificateRemaining: {
+    name: 'flyball_control_certificate_remaining_seconds',
+    type: 'gauge',
+    unit: 'seconds',
+    labels: { certificate: CERTIFICATES },
+    doc: 'Time until each certificate that this replica uses expires; negative once it has. Of a CA bundle, the CA that expires last',
+  },
+  certificateLifetime: {
+    name: 'flyball_control_certificate_lifetime_seconds',
+    type: 'gauge',
+    unit: 'seconds',
+    labels: { certificate: CERTIFICATES },
+    doc: 'The whole validity period of each of those certificates',
   },
   ...PROCESS_METRICS,
 } as const satisfies MetricsTable;

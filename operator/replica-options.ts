@@ -8,6 +8,7 @@ import type { AdminListener } from '../lib/admin/admin-event.ts';
 import type { Clock } from '../lib/runtime/clock.ts';
 import type { Log } from '../lib/runtime/log.ts';
 import type { RecordedPod } from './agent-records.ts';
+import type { HubLink } from './clusters/hub-link.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { HubPlace } from './shards/shard-draws.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
@@ -15,7 +16,7 @@ import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = AdminListener & {
   readonly clusters?: HubPlace['clusters'];
-  readonly hubLink?: HubPlace['hubLink'];
+  readonly hubLink?: HubLink | undefined;
   /** Unique among the replicas. */
   readonly name: string;
   /** The author of policy changes in the audit log. */

@@ -2,6 +2,7 @@
 
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../lib/runtime/health-server.ts';
+import type { HubLinkState } from './clusters/hub-link.ts';
 import type { Cluster } from './membership/cluster-layout.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { SourceState } from './registry/publisher.ts';
@@ -27,6 +28,8 @@ export type ReplicaState = {
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
+  /** The link to the hub, if the cluster has one. An outage does not affect readiness: all other limits still work. */
+  readonly hub?: HubLinkState | undefined;
 };
 
 const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
@@ -130,6 +133,10 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
   metrics.directory.observe((set) => set({ state: read().source }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
   metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
+  metrics.hubOutage.observe((set) => {
+    const { hub } = read();
+    if (hub !== undefined) set({}, (hub.outage?.durationMs ?? 0) / 1_000);
+  });
 }
 
 function revisionOf(registry: RegistryState | undefined): number {

@@ -17,6 +17,7 @@ import { type HostPort, writeHostPort } from '../lib/runtime/setting-parsers.ts'
 import { createTelemetry, type Telemetry } from '../lib/runtime/telemetry.ts';
 import type { PageSource } from '../web/server/page-source.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
+import { type CertificateSources, observeCertificates } from './certificate-metrics.ts';
 import { HubLink } from './clusters/hub-link.ts';
 import type { HubSettings } from './clusters/hub-settings.ts';
 import { ControlReplica } from './control-replica.ts';
@@ -43,6 +44,8 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   /** The telemetry that holds the other metrics of this process; a new one by default. */
   readonly telemetry?: Telemetry;
   readonly agentPods?: ControlReplicaOptions['agentPods'];
+  /** The certificates of `access` and `store`, for the metrics of their expiry. */
+  readonly certificates?: CertificateSources;
   /** Additional readiness checks. */
   readonly checks?: () => readonly ReadinessCheck[];
   /** The web page. If omitted, the replica serves none. */
@@ -104,7 +107,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
   };
   try {
     lifecycle.onStop('access', () => parts.access.close(), 0);
-    const hubLink = await HubLink.open(settings, parts.log);
+    const hubLink = await HubLink.open(settings, parts.log, createClock());
     lifecycle.onStop('link to the hub', () => hubLink?.close(), 0);
     const running = await start({ ...settings, hubLink }, parts, lifecycle);
     return Object.assign(running, { close, pagePort: await servePage(parts, running.pageSource, lifecycle) });
@@ -120,9 +123,10 @@ async function start(
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
-  const { telemetry = createTelemetry(clock), page, ...hooks } = parts;
+  const { telemetry = createTelemetry(clock), page, certificates, ...hooks } = parts;
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   observeProcess(metrics);
+  observeCertificates(metrics, { ...certificates, ...settings.hubLink?.certificates }, () => clock.wallMs());
   const toCommand: ToCommand = (words) =>
     settings.isOnCluster
       ? `kubectl flyball ${words}`

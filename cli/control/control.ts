@@ -3,10 +3,10 @@
 import { access, constants } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
+import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { PAGE_PORT as USUAL_PORT } from '../../operator/kube/page/page-settings.ts';
 import { createOperatorLog } from '../../operator/operator-log.ts';
 import type { ReplicaPage } from '../../operator/page/replica-page.ts';
@@ -36,7 +36,21 @@ export const CONTROL_PAGE_SETTINGS = {
   },
 } as const;
 
-const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
+/** The chart sets these for a hub. */
+export const CONTROL_POD_SETTINGS = {
+  ownEtcd: {
+    ...OPERATOR_SETTINGS.ownEtcd,
+    doc: "Set by the chart for a hub: the name of its etcd's Service and Secret. The hub creates and renews the certificates in that Secret.",
+  },
+  namespace: { ...OPERATOR_SETTINGS.namespace, doc: 'The namespace of --own-etcd.' },
+} as const;
+
+const TABLE = {
+  ...CONTROL_SETTINGS,
+  ...CONTROL_PAGE_SETTINGS,
+  ...CONTROL_POD_SETTINGS,
+  ...ETCD_SETTINGS,
+} as const;
 
 /** Publishes policies, and keeps the limits that sidecars share. */
 export const control: Command<typeof TABLE> = {
@@ -70,7 +84,7 @@ export const control: Command<typeof TABLE> = {
       return fail('missing address of etcd: give --etcd URL, such as http://127.0.0.1:2379', EXIT.usage);
     try {
       const confirmation = chooseConfirmation(settings.confirmation, terminal);
-      const replica = await start(invocation, confirmation);
+      const { replica, close } = await start(invocation, confirmation);
       const stopped = untilStopped();
       const host = settings.health.host === '*' ? '127.0.0.1' : settings.health.host;
       const health = writeHostPort({ host, port: replica.healthPort });
@@ -80,7 +94,7 @@ export const control: Command<typeof TABLE> = {
       );
       terminal.err(describePage(replica.pagePort, confirmation));
       await stopped;
-      await replica.close();
+      await close();
       return EXIT.ok;
     } catch (error) {
       return fail(
@@ -107,27 +121,33 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
     });
   }
   // Loaded lazily, to save memory in other commands.
-  const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
+  const { openControlStore } = await import('./control-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
-  const { InstallationStore, STANDALONE } = await import('../../operator/membership/installation-store.ts');
   const { FileAccess } = await import('../../operator/sidecars/file-access.ts');
   const log = createOperatorLog('control');
   const { port } = settings.listen;
-  return startReplica(
+  const fileAccess = await FileAccess.open(settings, log);
+  const etcd = await openControlStore(address, settings, log);
+  const replica = await startReplica(
     {
       ...settings,
       name: settings.name ?? `${hostname()}:${port === 0 ? process.pid : port}`,
       actor: settings.actor ?? systemUser(),
     },
     {
-      access: await FileAccess.open(settings, log),
-      store: new InstallationStore(createEtcdStore({ address, clock: createClock() }), STANDALONE, log),
+      access: fileAccess,
+      store: etcd.store,
+      certificates: { ...fileAccess.certificates, ...etcd.certificates },
       source: withCheckedEdits(createPolicyDirectory(policies, createProcessParser())),
       log,
       page: toControlPage(settings.pagePort, confirmation),
       policiesRead: (load) => terminal.err(describeLoad(load)),
     },
-  );
+  ).catch(async (error: unknown) => {
+    await etcd.close();
+    throw error;
+  });
+  return { replica, close: () => replica.close().then(etcd.close) };
 }
 
 const OTHERS_PUBLISHED = 'flyball: the valid policies are published; none is removed until all are valid\n';

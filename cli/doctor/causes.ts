@@ -43,6 +43,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
   { cause: 'operator-not-ready', effects: ['webhook-unreachable', ...NO_INJECTION, ...NO_CONTROL_PLANE] },
   // Sidecars use the same Service.
   { cause: 'webhook-unreachable', effects: [...NO_INJECTION, ...NO_CONTROL_PLANE] },
+  { cause: 'hub-not-ready', effects: ['hub-unreachable'] },
   { cause: 'webhook-missing', effects: NO_INJECTION },
   { cause: 'certificate-ends', effects: ['webhook-distrusted'], when: atOnePlace },
   { cause: 'webhook-distrusted', effects: NO_INJECTION },

@@ -3,7 +3,9 @@
 import { BYPASS_CHECKS } from './bypass-checks.ts';
 import { causesFirst } from './causes.ts';
 import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
+import { operatorsOf } from './components.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
+import { HUB_CHECKS, HUB_NOT_READY, hubsOf } from './hub-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
 import { POLICY_CHECKS } from './policy-checks.ts';
@@ -13,6 +15,7 @@ import { WEBHOOK_CHECKS } from './webhook-checks.ts';
 
 export const CHECKS: readonly Check[] = [
   ...INSTALLATION_CHECKS,
+  ...HUB_CHECKS,
   ...DEFINITION_CHECKS,
   ...WEBHOOK_CHECKS,
   ...INJECTION_CHECKS,
@@ -26,7 +29,9 @@ export type { Diagnosis };
 
 /** Runs all checks of an installation. The findings are sorted by `causesFirst`. */
 export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
-  return runChecks(CHECKS, cluster);
+  // Policies without operators are a broken installation, not a cluster that only runs a hub.
+  const isOnlyHub = hubsOf(cluster).length > 0 && operatorsOf(cluster).length + cluster.policies.length === 0;
+  return runChecks(isOnlyHub ? [HUB_NOT_READY] : CHECKS, cluster);
 }
 
 /** Runs these checks. The findings are sorted by `causesFirst`. */

@@ -47,7 +47,7 @@ function placesOf({ webhooks = [] }: WebhookConfiguration): readonly (string | u
 }
 
 /** Whether the resource has the labels of this Flyball component. */
-export function isPart({ metadata }: LabelledResource, component: 'operator' | 'etcd'): boolean {
+export function isPart({ metadata }: LabelledResource, component: 'operator' | 'etcd' | 'hub'): boolean {
   const { labels = {} } = metadata;
   return labels[NAME_LABEL] === 'flyball' && labels[COMPONENT_LABEL] === component;
 }

@@ -51,18 +51,27 @@ const down: Check = {
     operatorsOf(cluster).flatMap((operator) => {
       const pods = operatorPods(cluster, operator);
       if (pods.some(({ status }) => status?.containerStatuses?.some(({ ready }) => ready))) return [];
-      return [{ where: `deployment ${nameOf(operator)}`, ...whyDown(operator, pods) }];
+      return [{ where: `deployment ${nameOf(operator)}`, ...whyDown(operator, pods, 'operator') }];
     }),
 };
 
-function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<CheckFinding, 'where'> {
-  const { name, namespace } = operator.metadata;
-  if (operator.spec.replicas === 0)
-    return { problem: 'it has no pod', fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=2` };
-  const denied = operator.status?.conditions?.find(({ type }) => type === 'ReplicaFailure');
+/** Explains why none of the pods of a Deployment is ready. */
+export function whyDown(
+  deployment: WorkloadResource,
+  pods: readonly PodResource[],
+  component: 'operator' | 'hub',
+): Omit<CheckFinding, 'where'> {
+  const { name, namespace } = deployment.metadata;
+  const replicas = component === 'hub' ? 1 : 2;
+  if (deployment.spec.replicas === 0)
+    return {
+      problem: 'it has no pod',
+      fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=${replicas}`,
+    };
+  const denied = deployment.status?.conditions?.find(({ type }) => type === 'ReplicaFailure');
   const problem = pods.length === 0 ? 'it has no pod' : `none of its ${pods.length} pods is ready`;
   if (pods.some(({ status }) => status?.phase === 'Running'))
-    return { problem, note: 'their log says why', fix: logsOf(operator, 'operator') };
+    return { problem, note: 'their log says why', fix: logsOf(deployment, component) };
   return {
     problem: denied === undefined ? problem : `${problem}: ${denied.message}`,
     note: 'the events say why',
@@ -209,7 +218,7 @@ export const INSTALLATION_CHECKS: readonly Check[] = [
   ...[missing, twice, down, alone, etcdUnwell, etcdForeign, etcdForgets, clock],
 ];
 
-function logsOf(part: WorkloadResource, component: 'operator' | 'etcd'): string {
+function logsOf(part: WorkloadResource, component: 'operator' | 'etcd' | 'hub'): string {
   const selector = `${INSTANCE_LABEL}=${releaseOf(part)},${COMPONENT_LABEL}=${component}`;
   return `kubectl logs -n ${part.metadata.namespace} -l ${selector} --tail=20`;
 }

@@ -4,6 +4,7 @@ import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { BOOKS } from '../approvals/etcd-approval-store.ts';
+import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';
@@ -26,7 +27,14 @@ const FORMAT = 'flyball-backup/1';
  * The keys of running replicas; open approval requests, whose answers could otherwise be used twice; and which clusters
  * have reported to a hub, so that it awaits all again.
  */
-const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, HELD_SHARES_PREFIX, BOOKS, AWAITED_PREFIX];
+const TRANSIENT = [
+  CLUSTER_PREFIX,
+  `${KEY_PREFIX}v1/page/`,
+  HELD_SHARES_PREFIX,
+  BOOKS,
+  AWAITED_PREFIX,
+  OUTAGES_PREFIX,
+];
 
 /** True for a key that must not be restored. */
 export function isTransient(key: string): boolean {

@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
 import { Client, status } from '@grpc/grpc-js';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
 import type { Log, LogFields } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 import { CHANNEL_OPTIONS, readCertificates } from '../../lib/wire/channel.ts';
 import { readDrawReply, toChunkMessage } from '../../lib/wire/draw-message.ts';
 import { toDefinition } from '../../lib/wire/service-definition.ts';
@@ -15,6 +17,8 @@ import {
   DrawRequestSchema,
   type DrawResponse,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { CertificateSources } from '../certificate-metrics.ts';
+import { DrawFailures, type HubOutage } from './draw-failures.ts';
 import type { HubSettings } from './hub-settings.ts';
 
 const DRAW = toDefinition(ControlService.method.draw);
@@ -33,34 +37,54 @@ const REFUSALS = {
 };
 
 const NO_CONNECTION =
-  'cannot connect to the hub: check --hub, and that each side trusts the CA that signed the certificate of the other';
+  'failed to connect to the hub: check that it runs, the network and its address, and that each side trusts the CA of the other';
+
+/** A snapshot of the link. `outage` is undefined while draws succeed. */
+export type HubLinkState = { readonly url: string; readonly outage: HubOutage | undefined };
 
 export class HubLink {
   readonly #address: string;
   readonly #folder: string;
   readonly #log: Log;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #failures = new DrawFailures();
   /** By HOST:PORT. */
   readonly #clients = new Map<string, Promise<Client>>();
   /** The hub replica that last answered for each shard. */
   readonly #owners = new Map<number, string>();
   readonly #warned = new Set<string>();
 
-  private constructor(url: URL, folder: string, log: Log) {
+  private constructor(url: URL, folder: string, log: Log, clock: Pick<Clock, 'nowMs'>) {
     this.#address = `${url.hostname}:${url.port || 443}`;
     this.#folder = folder;
     this.#log = log;
+    this.#clock = clock;
   }
 
   /** Undefined without a hub. Rejects with a Problem (INVALID) for unusable settings or files. It does not connect. */
-  static async open({ hubUrl, hubTls, clusters }: HubSettings, log: Log): Promise<HubLink | undefined> {
+  static async open(
+    { hubUrl, hubTls, clusters }: HubSettings,
+    log: Log,
+    clock: Pick<Clock, 'nowMs'>,
+  ): Promise<HubLink | undefined> {
     if (hubUrl === undefined && hubTls === undefined) return undefined;
     if (clusters !== undefined)
       throw new Problem('INVALID', 'a hub has no hub of its own: give either --clusters or --hub');
     if (hubUrl?.protocol !== 'https:' || hubTls === undefined)
       throw new Problem('INVALID', 'give both --hub, as https://HOST:PORT, and --hub-tls');
-    const link = new HubLink(hubUrl, hubTls, log);
+    const link = new HubLink(hubUrl, hubTls, log, clock);
     (await link.#connect(link.#address)).close();
     return link;
+  }
+
+  get state(): HubLinkState {
+    return { url: `https://${this.#address}`, outage: this.#failures.outage(this.#clock.nowMs()) };
+  }
+
+  /** The certificates that the next connection will use. */
+  get certificates(): CertificateSources {
+    const read = (name: string) => () => readTextFileSync(join(this.#folder, name));
+    return { 'hub-client': read('tls.crt'), 'hub-ca': read('ca.crt') };
   }
 
   /** Undefined if the draw has failed, which is logged. The hub may have applied it. Never rejects. */
@@ -77,12 +101,17 @@ export class HubLink {
       const reply = readDrawReply(response);
       for (const { name, refusal } of reply.chunks)
         if (refusal !== undefined) this.#warn(REFUSALS[refusal], { limit: name.ruleId });
+      this.#failures.succeeded(draw.shard);
       return reply;
     } catch (error) {
       this.#owners.delete(draw.shard);
       const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
       const isCut = code === status.UNAVAILABLE;
       const problem = toConnectionError(details);
+      // The details of a timeout differ every time, which would rewrite the status of policies with every draw.
+      const cause =
+        code === status.DEADLINE_EXCEEDED ? `no response within ${DEADLINE_MS / 1_000} s` : problem;
+      this.#failures.failed(draw.shard, cause, this.#clock.nowMs());
       this.#warn(isCut ? NO_CONNECTION : 'a draw from the hub failed', { address, problem }, code);
       return undefined;
     }

@@ -7,6 +7,7 @@ import { createLifecycle, type Lifecycle } from '../../lib/runtime/lifecycle.ts'
 import type { Log } from '../../lib/runtime/log.ts';
 import type { OtlpSettings } from '../../lib/runtime/otlp/otlp-settings.ts';
 import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts';
+import { toEtcdSources } from '../certificate-metrics.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { InstallationStore } from '../membership/installation-store.ts';
 import { type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
@@ -104,9 +105,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const owner = await readOwner(client, settings.service);
   const access = new PodAccess(certificates, new PodIdentities(client), clock);
   const events = new Events(client, clock, log);
-  const telemetry = createTelemetry(clock);
-  const metrics = createInstruments(OPERATOR_METRICS, telemetry);
-  await exportOwnMetrics(parts, telemetry, foundation);
+  const { telemetry, metrics } = await openMetrics(parts, foundation);
   const adminRequests = openAdminRequests(watch, foundation);
   const warnings = new PolicyWarnings(watch, clock);
   // The webhooks start first: a replica must not become ready before it serves them.
@@ -122,6 +121,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       log,
       telemetry,
       page,
+      certificates: { ...certificates.sources, ...toEtcdSources(address, etcdCertificates) },
       source: policies,
       podLabels: watch,
       policiesRead: () => undefined,
@@ -139,6 +139,16 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
   startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
   return replica.address;
+}
+
+async function openMetrics(
+  parts: OperatorParts,
+  foundation: Foundation,
+): Promise<{ readonly telemetry: Telemetry; readonly metrics: OperatorMetrics }> {
+  const telemetry = createTelemetry(foundation.clock);
+  const metrics = createInstruments(OPERATOR_METRICS, telemetry);
+  await exportOwnMetrics(parts, telemetry, foundation);
+  return { telemetry, metrics };
 }
 
 function toPage(

@@ -9,6 +9,7 @@ import { isLoopback } from '../../lib/runtime/loopback.ts';
 import { describeFirstOdd, oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { readTextFile } from '../../lib/runtime/text-file.ts';
+import type { CertificateSources } from '../certificate-metrics.ts';
 import type { HubSettings } from '../clusters/hub-settings.ts';
 import type { ControlSettings } from '../control-settings.ts';
 import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
@@ -55,6 +56,14 @@ export class FileAccess implements SidecarAccess {
     const odd = describeFirstOdd((await read(settings.tokenFile)) ?? '', settings.tokenFile);
     if (odd !== undefined) log.warn(`a token may never match: ${odd}`);
     return new FileAccess(settings, credentials, log);
+  }
+
+  /** The certificates that are loaded, which after a failed reload are not those of the files. */
+  get certificates(): CertificateSources {
+    return {
+      server: () => this.#credentials.tls?.cert?.toString(),
+      ca: () => this.#credentials.tls?.ca?.toString(),
+    };
   }
 
   createServer(accept: (socket: Socket) => void): Server {

@@ -2,7 +2,7 @@
 
 import { type Command, GROUPS } from '../../cli/command/command.ts';
 import { loadCommands } from '../../cli/commands.ts';
-import { CONTROL_PAGE_SETTINGS } from '../../cli/control/control.ts';
+import { CONTROL_PAGE_SETTINGS, CONTROL_POD_SETTINGS } from '../../cli/control/control.ts';
 import { BEFORE_INSTALL_CHECKS } from '../../cli/doctor/before-install.ts';
 import { type Check, SEVERITY_LABELS } from '../../cli/doctor/check.ts';
 import { CHECKS } from '../../cli/doctor/checks.ts';
@@ -21,7 +21,7 @@ export const COMMAND_LINE_SECTIONS: Sections = {
   sidecar: renderSettings(SIDECAR_SETTINGS),
   server: renderSettings(SERVER_SETTINGS),
   member: renderSettings(MEMBER_SETTINGS),
-  control: renderSettings({ ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS }),
+  control: renderSettings({ ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...CONTROL_POD_SETTINGS }),
   etcd: renderSettings(ETCD_SETTINGS),
   injection: renderSettings(INJECTION_SETTINGS),
   'cluster-checks': renderChecks(CHECKS),

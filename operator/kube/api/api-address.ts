@@ -49,6 +49,13 @@ type ParsedSettings = SettingsOf<typeof API_SETTINGS>;
 /** A kubeconfig takes precedence over the three other settings. */
 export type ApiAddress = Pick<ParsedSettings, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<ParsedSettings>;
 
+/** The API server as a pod reaches it, with its service account. */
+export const POD_API: ApiAddress = {
+  kubeApi: new URL(API_SETTINGS.kubeApi.default),
+  kubeCa: API_SETTINGS.kubeCa.default,
+  kubeToken: API_SETTINGS.kubeToken.default,
+};
+
 /**
  * KUBECONFIG is often set for other programs, so --kube-api, --kube-ca and --kube-token override it. `origins` has the
  * flag or variable of each given setting. Throws a Problem (INVALID) for contradictory settings.

@@ -5,6 +5,7 @@
 // connection.
 
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { CertificateSources } from '../../certificate-metrics.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
@@ -50,6 +51,11 @@ export class Certificates {
   /** The CA bundle that clients should trust, in PEM. */
   get trusted(): string {
     return this.#authorities.map(({ cert }) => cert).join('\n');
+  }
+
+  /** For the metrics of their expiry. */
+  get sources(): CertificateSources {
+    return { server: () => this.own.cert, ca: () => this.trusted };
   }
 
   /** Secrets that only the replicas know (the CA keys), oldest first. */

@@ -14,6 +14,7 @@ export class EtcdCertificates {
   readonly #place: SecretPlace;
   #authority: KeyPair | undefined;
   #own: KeyPair | undefined;
+  #membersCert: string | undefined;
 
   /** `name` is that of the members' Service, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
   constructor(place: SecretPlace) {
@@ -28,6 +29,11 @@ export class EtcdCertificates {
     return { ca: Buffer.from(this.#authority.cert), own: { cert: Buffer.from(cert), key: Buffer.from(key) } };
   }
 
+  /** The certificate of etcd's members as of the last `renew`, in PEM. */
+  get membersCert(): string | undefined {
+    return this.#membersCert;
+  }
+
   /** Makes and renews what is due. Rejects with the Problems of the API server. */
   async renew(wallMs: number): Promise<Renewal> {
     let isRestored = false;
@@ -40,6 +46,7 @@ export class EtcdCertificates {
     if (this.#own === undefined || isDue(this.#own, wallMs) || !isSigned(this.#own, authority))
       this.#own = await issue(authority, { names: ['flyball-operator'], lastsMs: LASTS_MS }, wallMs);
     this.#authority = authority;
+    this.#membersCert = kept['tls.crt'];
     return { isRestored };
   }
 

@@ -11,6 +11,7 @@ import { conditionOf } from '../api/resource.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
+import { type HubView, toHubVerdict } from './hub-verdict.ts';
 import { isAgent, type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 import type { FoundWarnings } from './policy-warnings.ts';
 import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
@@ -32,6 +33,8 @@ export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
   /** Shards that have had no owner for a while. */
   readonly ownerless: ReadonlySet<number>;
+  /** Undefined if the cluster has no hub. */
+  readonly hub?: HubView | undefined;
   /** The revision since which this policy text is active; undefined if it is not active. */
   revisionOf(text: string): number | undefined;
   warningsOf(policy: Policy): FoundWarnings;
@@ -169,6 +172,8 @@ function toEnforced(
   const past = toBypassVerdict(pods, namesOf);
   if (past !== undefined) return past;
   if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
+  const withoutHub = toHubVerdict(parsed.policy, view.hub);
+  if (withoutHub !== undefined) return withoutHub;
   const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;
   if (late.length > 0)
     return {

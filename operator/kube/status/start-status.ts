@@ -3,6 +3,7 @@
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import { toFullestLimits } from '../../../core/view/limit-view.ts';
 import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import { OutageExchange } from '../../clusters/outage-exchange.ts';
 import { LimitExchange } from '../../page/limit-exchange.ts';
 import type { RegistryState } from '../../registry/registry.ts';
 import type { ReplicaState } from '../../replica-state.ts';
@@ -15,6 +16,7 @@ import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import { ROUND_MS } from './confirmation.ts';
+import type { HubView } from './hub-verdict.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import type { PolicyWarnings } from './policy-warnings.ts';
 import { SidecarLabels } from './sidecar-labels.ts';
@@ -23,7 +25,10 @@ import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
 const CLOSE_GRACE_MS = 5_000;
 
-type StatusParts = Omit<ClusterViewerOptions, 'state'> &
+/** How often a replica compares its hub outage with what it has shared. */
+const OUTAGE_SHARE_MS = 2_000;
+
+type StatusParts = Omit<ClusterViewerOptions, 'state' | 'hub'> &
   Omit<StatusWriterOptions, 'view'> & {
     readonly store: Store;
     readonly replica: Pick<RunningReplica, 'ownedLimits' | 'state'>;
@@ -31,7 +36,8 @@ type StatusParts = Omit<ClusterViewerOptions, 'state'> &
 
 /** Keeps every status up to date until the lifecycle stops. Writes only while this replica is the publisher. */
 export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lifecycle): void {
-  const viewer = new ClusterViewer({ ...options, state: () => replica.state });
+  const hub = watchHub({ ...options, replica }, lifecycle);
+  const viewer = new ClusterViewer({ ...options, hub, state: () => replica.state });
   lifecycle.onStop('cluster view', () => viewer.close(), 0);
   const writer = new StatusWriter({ ...options, view: () => viewer.view });
   lifecycle.onStop('status writer', () => writer.close(), CLOSE_GRACE_MS);
@@ -55,7 +61,20 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
   );
 }
 
+/** Exchanges hub outages with the other replicas. Returns undefined if the cluster has no hub. */
+function watchHub({ store, replica, log }: StatusParts, lifecycle: Lifecycle): ClusterViewerOptions['hub'] {
+  const url = replica.state.hub?.url;
+  if (url === undefined) return undefined;
+  const exchange = new OutageExchange(store, () => replica.state);
+  lifecycle.onStop('watch of hub outages', exchange.close, 0);
+  const onError = (error: unknown): void => log.debug('failed to share a hub outage', { error });
+  const stop = repeat(OUTAGE_SHARE_MS, () => exchange.publish(), onError);
+  lifecycle.onStop('exchange of hub outages', stop, 0);
+  return () => ({ url, problems: exchange.problems });
+}
+
 type ClusterViewerOptions = {
+  readonly hub?: (() => HubView) | undefined;
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'isWatching' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
   readonly warnings: Pick<PolicyWarnings, 'find' | 'version'>;
@@ -90,6 +109,7 @@ export class ClusterViewer {
     const isKnown = policies.isSynced && watch.isSynced;
     if (!isPublisher || !isKnown || registry === undefined || this.#register === undefined) return undefined;
     this.#revisions.take(registry);
+    const hub = this.#options.hub?.();
     const version = [
       policies.version,
       watch.version,
@@ -97,9 +117,10 @@ export class ClusterViewer {
       this.#register.revision,
       this.#revisions.newest,
       ...ownerless,
+      ...(hub?.problems ?? []),
     ].join();
     if (this.#last?.version !== version)
-      this.#last = { version, view: this.#build(this.#register, ownerless) };
+      this.#last = { version, view: { ...this.#build(this.#register, ownerless), hub } };
     return this.#last.view;
   }
 

@@ -12,6 +12,7 @@ import {
   agentPod,
   barePod,
   HEALTHY,
+  hubOf,
   limitOf,
   NOW_MS,
   operatorOf,
@@ -86,6 +87,30 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
       pods: [OPERATOR, ETCD, AGENT, { ...OPERATOR, metadata: { ...OPERATOR.metadata, namespace: 'other' } }],
     },
     /other\/flyball.*beside flyball\/flyball/,
+  ],
+  ['hub-not-ready', { deployments: [...HEALTHY.deployments, hubOf(0)] }, /flyball-hub\/hub: it has no pod/],
+  [
+    'hub-unreachable',
+    {
+      replicas: [
+        replicaOf({
+          store: 'well',
+          hub: { url: 'https://hub:1', outage: { shards: [7], durationMs: 15_000, problem: 'no response' } },
+        }),
+      ],
+    },
+    /hub https:\/\/hub:1: flyball\/flyball-operator failed to draw from it for 15.?s: no response/,
+  ],
+  [
+    'hub-missing',
+    policies(
+      policyOf(
+        'review',
+        { limits: [limitOf('calls', 600)] },
+        { status: { conditions: [{ type: 'Enforced', reason: 'HubMissing' }] } },
+      ),
+    ),
+    /hub\.url is not set/,
   ],
   ['operator-not-ready', { pods: [ownPod('operator', false), ETCD, AGENT] }, /none of its 1 pods is ready/],
   [
@@ -481,6 +506,19 @@ describe('the doctor', () => {
     const deployments = [operatorOf('flyball', 2, { FLYBALL_SIDECAR_IMAGE: image })];
     const found = diagnose({ ...HEALTHY, deployments, pods: [...HEALTHY.pods, next] });
     expect(found.map(({ check }) => check)).toEqual(checks);
+  });
+
+  it('checks only the hub in a cluster that runs nothing else', () => {
+    const empty = {
+      ...HEALTHY,
+      pods: [],
+      policies: [],
+      definitions: [],
+      webhookConfigurations: [],
+      replicas: [],
+    };
+    expect(lines({ ...empty, deployments: [hubOf(1)] })).toEqual([]);
+    expect(lines({ ...empty, deployments: [hubOf(0)] })).toEqual([expect.stringMatching(/^hub-not-ready/)]);
   });
 
   it('believes no Deployment that only has the labels of an operator', () => {

@@ -25,6 +25,7 @@ const SHARED_WITH: Readonly<Record<string, string>> = { 'labels-not-followed': '
 /** Checks whose fix is a sentence, because no command does it from where the doctor runs. */
 const NO_COMMAND = [
   'clock-off',
+  'hub-unreachable',
   'kubernetes-old',
   'traffic-restricted',
   'calls-may-go-past',

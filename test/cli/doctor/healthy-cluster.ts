@@ -44,6 +44,12 @@ export function operatorOf(
   };
 }
 
+/** A Deployment of a hub. */
+export function hubOf(readyReplicas: number): WorkloadResource {
+  const metadata = { name: 'hub', namespace: 'flyball-hub', labels: labelsOf('hub') };
+  return { ...operatorOf('flyball-hub', 1), metadata, status: { readyReplicas } };
+}
+
 /** The webhook configuration that points to the operators of a namespace. */
 export function webhooksOf(namespace: string): WebhookConfiguration {
   const clientConfig = { service: { namespace, name: 'flyball' } };
@@ -155,6 +161,7 @@ export const HEALTHY: ClusterSnapshot = {
 export function replicaOf({
   store,
   storeProblem,
+  hub,
   endsMs = NOW_MS + 5 * DAY_MS,
   distrust,
   missing = [],
@@ -163,6 +170,7 @@ export function replicaOf({
 }: {
   readonly store: ControlView['store'];
   readonly storeProblem?: string;
+  readonly hub?: ControlView['hub'];
   readonly endsMs?: number;
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
@@ -175,6 +183,7 @@ export function replicaOf({
     control: {
       store,
       storeProblem,
+      hub,
       missing,
       replica: 'flyball-operator',
       replicas: [{ name: 'flyball-operator' }],

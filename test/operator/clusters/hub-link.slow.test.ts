@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type ChunkReport, type Draw, MOST_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
 import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
@@ -56,7 +57,11 @@ async function openLink(cluster: string, { address }: WorldReplica, signer = aut
   const warn = (message: string, fields?: LogFields): void =>
     void warnings.push(`${message}: ${fields?.problem ?? fields?.limit}`);
   const hubTls = await writeHubTls(folder, cluster, signer, authority);
-  const link = await HubLink.open({ hubUrl: new URL(`https://${address}`), hubTls }, { ...SILENT, warn });
+  const link = await HubLink.open(
+    { hubUrl: new URL(`https://${address}`), hubTls },
+    { ...SILENT, warn },
+    createClock(),
+  );
   onTestFinished(() => link?.close());
   const draw = (changes: Partial<Draw> = {}) => link?.draw({ ...EMPTY, ...changes });
   /** Draws until there is a warning with this text. */

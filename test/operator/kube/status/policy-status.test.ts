@@ -41,6 +41,19 @@ const ownerless: ClusterView = {
   ownerless: new Set([shardOf({ namespace: 'agents', policy: 'calls' })]),
 };
 
+const COMPANY_WIDE = allow(1, {
+  limits: [{ name: 'all', unit: 'Requests', budget: { limit: 9, period: 'Month', scope: 'AllClusters' } }],
+});
+const SHARD = shardOf({ namespace: 'agents', policy: 'calls' });
+const cutOff = (shard: number): ClusterView => ({
+  ...viewOf(...TWO),
+  hub: { url: 'https://hub:15590', problems: new Map([[shard, 'no response within 2 s']]) },
+});
+const ENFORCED = {
+  conditions: ['True Valid', 'True Published', 'True Enforced', 'True Enforced'],
+  message: /^2\/2 sidecars/,
+};
+
 type Told = {
   /** Status and reason of Accepted, Published, Enforced and Ready. */
   readonly conditions: readonly string[];
@@ -65,6 +78,26 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     {
       conditions: ['True Valid', 'True Published', 'False OwnerMissing', 'False OwnerMissing'],
       message: /fallback allowances.*kubectl flyball doctor/,
+    },
+  ],
+  [
+    'its budget cannot be drawn from the hub',
+    COMPANY_WIDE,
+    cutOff(SHARD),
+    {
+      conditions: ['True Valid', 'True Published', 'False HubUnreachable', 'False HubUnreachable'],
+      message: /hub https:\/\/hub:15590: no response within 2 s.*spent its chunk/,
+    },
+  ],
+  ['only another shard cannot draw from the hub', COMPANY_WIDE, cutOff(SHARD + 1), ENFORCED],
+  ['the hub is unreachable, but it needs none', allow(1), cutOff(SHARD), ENFORCED],
+  [
+    'it needs a hub, and the cluster has none',
+    COMPANY_WIDE,
+    viewOf(...TWO),
+    {
+      conditions: ['True Valid', 'True Published', 'False HubMissing', 'False HubMissing'],
+      message: /Set the chart value hub\.url/,
     },
   ],
   [

@@ -1,0 +1,32 @@
+// Opens the store of `flyball control`: the user's etcd, or the one that the chart installs with a hub.
+
+import { createClock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { type CertificateSources, toEtcdSources } from '../../operator/certificate-metrics.ts';
+import { keepEtcdCertificates } from '../../operator/kube/certificates/hub-etcd.ts';
+import { InstallationStore, STANDALONE } from '../../operator/membership/installation-store.ts';
+import type { EtcdAddress } from '../../operator/store/etcd-client.ts';
+import { createEtcdStore } from '../../operator/store/etcd-store.ts';
+import type { Store } from '../../operator/store/store.ts';
+
+export type ControlStore = {
+  readonly store: Store;
+  readonly certificates: CertificateSources;
+  /** Stops renewing certificates. The replica closes the store itself. */
+  close(): Promise<void>;
+};
+
+/** Rejects with the Problems of the API server if `ownEtcd` is set and its Secret cannot be written. */
+export async function openControlStore(
+  given: EtcdAddress,
+  { ownEtcd: name, namespace }: { readonly ownEtcd: string | undefined; readonly namespace: string },
+  log: Log,
+): Promise<ControlStore> {
+  const own = name === undefined ? undefined : await keepEtcdCertificates({ namespace, name }, log);
+  const address = own === undefined ? given : { ...given, readTls: () => own.certificates.files };
+  return {
+    store: new InstallationStore(createEtcdStore({ address, clock: createClock() }), STANDALONE, log),
+    certificates: toEtcdSources(address, own?.certificates),
+    close: async () => own?.close(),
+  };
+}

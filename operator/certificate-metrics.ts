@@ -1,0 +1,60 @@
+// Exports the expiry of the certificates that a replica uses.
+
+import { X509Certificate } from 'node:crypto';
+import { attempt } from '../core/common/attempt.ts';
+import type { CONTROL_METRICS, ControlMetrics } from './metrics.ts';
+import type { EtcdAddress } from './store/etcd-client.ts';
+
+type CertificateName = (typeof CONTROL_METRICS.certificateRemaining.labels.certificate)[number];
+
+/** Functions that return the current certificates in PEM. One that throws or returns undefined gets no series. */
+export type CertificateSources = {
+  readonly [Name in CertificateName]?: () => string | Buffer | undefined;
+};
+
+type Validity = { readonly fromMs: number; readonly untilMs: number };
+
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** The certificates with which a replica reaches etcd. `own` is given for the etcd of the chart. */
+export function toEtcdSources(
+  { readTls }: EtcdAddress,
+  own: { readonly membersCert: string | undefined } | undefined,
+): CertificateSources {
+  return {
+    'etcd-client': () => readTls?.().own?.cert,
+    'etcd-server': () => own?.membersCert,
+    'etcd-ca': () => readTls?.().ca,
+  };
+}
+
+/** Connects the gauges. The sources are read at every scrape. */
+export function observeCertificates(
+  metrics: Pick<ControlMetrics, 'certificateRemaining' | 'certificateLifetime'>,
+  sources: CertificateSources,
+  wallMs: () => number,
+): void {
+  const readAll = (): readonly (readonly [CertificateName, Validity])[] =>
+    // Object.keys widens the keys to strings.
+    (Object.keys(sources) as CertificateName[]).flatMap((name) => {
+      const validity = attempt(() => validityOf(name, String(sources[name]?.() ?? '')));
+      return validity === undefined ? [] : [[name, validity]];
+    });
+  metrics.certificateRemaining.observe((set) => {
+    for (const [certificate, { untilMs }] of readAll())
+      set({ certificate }, Math.floor((untilMs - wallMs()) / 1_000));
+  });
+  metrics.certificateLifetime.observe((set) => {
+    for (const [certificate, { fromMs, untilMs }] of readAll())
+      set({ certificate }, (untilMs - fromMs) / 1_000);
+  });
+}
+
+/** A chain expires with its first certificate to expire. A CA bundle keeps an old CA during a rotation, so its last counts. */
+function validityOf(name: CertificateName, pem: string): Validity | undefined {
+  const all = (pem.match(PEM) ?? [])
+    .map((text) => new X509Certificate(text))
+    .map(({ validFrom, validTo }) => ({ fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) }))
+    .sort((a, b) => a.untilMs - b.untilMs);
+  return name.endsWith('ca') ? all.at(-1) : all[0];
+}

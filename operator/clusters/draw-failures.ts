@@ -1,0 +1,45 @@
+// Tracks which shards fail to draw from the hub, so that a cut link is reported while the chunks still last.
+
+/** The shards of one replica whose draws keep failing. */
+export type HubOutage = {
+  /** Ascending. */
+  readonly shards: readonly number[];
+  /** The time between the first and the latest failed draw, for the shard that has failed longest. */
+  readonly durationMs: number;
+  /** The cause of that shard's latest failure. */
+  readonly problem: string;
+};
+
+/** Longer than a restart of the hub's process, or a change of a shard's owner there. */
+export const OUTAGE_AFTER_MS = 10_000;
+
+/** Every owned shard draws at least every 30 s. So one that has not drawn for this long has moved to another replica. */
+const MOVED_AFTER_MS = 45_000;
+
+type Failure = { readonly firstMs: number; readonly lastMs: number; readonly problem: string };
+
+export class DrawFailures {
+  readonly #byShard = new Map<number, Failure>();
+
+  failed(shard: number, problem: string, nowMs: number): void {
+    const known = this.#byShard.get(shard);
+    const firstMs = known !== undefined && nowMs < known.lastMs + MOVED_AFTER_MS ? known.firstMs : nowMs;
+    this.#byShard.set(shard, { firstMs, lastMs: nowMs, problem });
+  }
+
+  succeeded(shard: number): void {
+    this.#byShard.delete(shard);
+  }
+
+  /** The current outage, or undefined if no shard has failed for `OUTAGE_AFTER_MS`. */
+  outage(nowMs: number): HubOutage | undefined {
+    const failing = [...this.#byShard]
+      .filter(([, { lastMs }]) => nowMs < lastMs + MOVED_AFTER_MS)
+      .map(([shard, { firstMs, lastMs, problem }]) => ({ shard, durationMs: lastMs - firstMs, problem }))
+      .filter(({ durationMs }) => durationMs >= OUTAGE_AFTER_MS);
+    const [longest] = failing.toSorted((a, b) => b.durationMs - a.durationMs);
+    if (longest === undefined) return undefined;
+    const shards = failing.map(({ shard }) => shard).sort((a, b) => a - b);
+    return { shards, durationMs: longest.durationMs, problem: longest.problem };
+  }
+}

@@ -1,0 +1,43 @@
+// Certificates for the etcd that the chart installs with a hub. In a cluster, the operator's TrustKeeper renews them.
+
+import { createClock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
+import { POD_API } from '../api/api-address.ts';
+import { ApiClient } from '../api/api-client.ts';
+import { repeat } from '../api/repeat.ts';
+import { EtcdCertificates } from './etcd-certificates.ts';
+
+/** A hub that starts while the Secret is missing creates a new CA, so a deleted Secret is restored quickly. */
+const RENEW_MS = 5_000;
+
+/** Creates the certificates, and renews them until `close`. Rejects with the Problems of the API server. */
+export async function keepEtcdCertificates(
+  secret: { readonly namespace: string; readonly name: string },
+  log: Log,
+): Promise<{ readonly certificates: EtcdCertificates; close(): Promise<void> }> {
+  const clock = createClock();
+  const client = await ApiClient.open(POD_API);
+  const certificates = new EtcdCertificates({ client, ...secret });
+  let isFailing = false;
+  const renew = async (): Promise<void> => {
+    await certificates.renew(clock.wallMs());
+    isFailing = false;
+  };
+  try {
+    await renew();
+  } catch (error) {
+    await client.close();
+    throw error;
+  }
+  const stop = repeat(RENEW_MS, renew, (error) => {
+    if (!isFailing) log.error('failed to renew the certificates of etcd', { error });
+    isFailing = true;
+  });
+  return {
+    certificates,
+    close: async () => {
+      stop();
+      await client.close();
+    },
+  };
+}
