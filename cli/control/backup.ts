@@ -3,15 +3,13 @@
 import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { count, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
-import { readTextFile } from '../../lib/runtime/text-file.ts';
-import { replaceFile } from '../../lib/state-file/replace-file.ts';
-import type { Backup } from '../../operator/backup/backup.ts';
 import type { EtcdAddress } from '../../operator/store/etcd-client.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
+import { readBackup, save, saveInFolder } from './backup-files.ts';
 
 const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
 
@@ -33,6 +31,11 @@ export const BACKUP_SETTINGS = {
     flag: '--spent-percent',
     parser: count(0, 100),
     doc: 'restore: the percentage of each budget that counts as spent since the backup, in addition to what sidecars may hold. 100 exhausts all budgets.',
+  },
+  keep: {
+    flag: '--keep',
+    parser: count(1, 10_000),
+    doc: 'save: treat FILE as a folder. Add a backup that is named after the current time, and delete all but this many.',
   },
   snapshotTime: {
     flag: '--snapshot-time',
@@ -60,7 +63,7 @@ const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
 export const backup: Command<typeof TABLE> = reportingProblems({
   ...BACKUP_HELP,
   usage: [
-    'backup save FILE --etcd URL',
+    'backup save (FILE | FOLDER --keep COUNT) --etcd URL',
     'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT --etcd URL',
   ],
   examples: [
@@ -82,9 +85,12 @@ export const backup: Command<typeof TABLE> = reportingProblems({
 /** Parses a command line into a task. Rejects with a Problem (INVALID) if it, or the file to restore, is invalid. */
 export async function toBackupTask({
   words: [verb, file, more],
-  settings: { spentPercent, snapshotTime },
+  settings: { spentPercent, snapshotTime, keep },
 }: Pick<Invocation<typeof BACKUP_SETTINGS>, 'words' | 'settings'>): Promise<Task> {
-  if (verb === 'save' && file !== undefined && more === undefined) return (store) => save(store, file);
+  if (verb === 'save' && file !== undefined && more === undefined)
+    return (store) => (keep === undefined ? save(store, file) : saveInFolder(store, file, keep));
+  if (verb === 'restore' && keep !== undefined)
+    throw new Problem('INVALID', '--keep cannot be combined with restore: give the file of one backup');
   if (verb !== 'restore' || more !== undefined || (file === undefined) === (snapshotTime === undefined))
     throw new Problem(
       'INVALID',
@@ -123,34 +129,4 @@ export async function runBackupTask(
   } finally {
     await store.close();
   }
-}
-
-async function save(store: Store, file: string): Promise<string> {
-  const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
-  const taken = await takeBackup(store, createClock().wallMs());
-  // A scheduled backup still runs after etcd has lost its volume, and would overwrite the only good copy.
-  const before = await readBackup(file).catch(() => undefined);
-  if (before !== undefined && lineageOf(before) !== lineageOf(taken))
-    throw new Problem(
-      'CONFLICT',
-      `${file} is the backup of another etcd, or of this one before it was emptied: restore it, or give another file`,
-    );
-  await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem(
-      'INVALID',
-      `cannot write ${file} (${error.code}): give a file that this user may write`,
-    );
-  });
-  return `saved ${taken.entries.length} keys in ${file}\n`;
-}
-
-async function readBackup(file: string): Promise<Backup> {
-  const { parseBackup } = await import('../../operator/backup/backup.ts');
-  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem(
-      'INVALID',
-      `cannot read ${file} (${error.code}): give a file that \`backup save\` wrote`,
-    );
-  });
-  return parseBackup(text, file);
 }

@@ -5,30 +5,44 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { ETCD_SETTINGS } from '../../operator/store/etcd-settings.ts';
 import { BACKUP_HELP, BACKUP_SETTINGS, runBackupTask, toBackupTask } from '../control/backup.ts';
 import { variableOf } from '../doctor/components.ts';
-import type { PodResource } from '../doctor/resources.ts';
+import type { PodResource, WorkloadResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
-import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';
 
 const CLIENT_PORT = 2379;
+const CONTROL_PLANES = [
+  '--selector',
+  'app.kubernetes.io/name=flyball,app.kubernetes.io/component in (operator,hub)',
+];
 const MEMBERS = ['--selector', 'app.kubernetes.io/name=flyball,app.kubernetes.io/component=etcd'];
 
 export const clusterBackup = clusterCommand({
   ...BACKUP_HELP,
-  usage: ['backup save FILE', 'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT'],
+  usage: [
+    'backup save (FILE | FOLDER --keep COUNT)',
+    'backup restore (FILE | --snapshot-time TIME) --spent-percent COUNT',
+  ],
   examples: [
     ['kubectl flyball backup save flyball.backup', 'while operators run'],
     ['kubectl flyball backup restore flyball.backup --spent-percent 5', 'while none does'],
   ],
-  table: { ...BACKUP_SETTINGS, ...KUBECTL_SETTINGS },
+  table: {
+    ...BACKUP_SETTINGS,
+    namespace: {
+      ...NAMESPACE_SETTING,
+      doc: "The namespace of a hub; by default that of the cluster's operators.",
+    },
+    ...KUBECTL_SETTINGS,
+  },
   run: async (invocation) => {
     const task = await toBackupTask(invocation);
     const kubectl = new Kubectl(invocation.settings);
-    const { operator } = await findInstallation(kubectl);
-    const { namespace = '' } = operator.metadata;
-    const secret = variableOf(operator, 'FLYBALL_OWN_ETCD');
-    const prefix = variableOf(operator, ETCD_SETTINGS.etcdPrefix.env) ?? ETCD_SETTINGS.etcdPrefix.default;
+    const controlPlane = await findControlPlane(kubectl, invocation.settings.namespace);
+    const { namespace = '' } = controlPlane.metadata;
+    const secret = variableOf(controlPlane, 'FLYBALL_OWN_ETCD');
+    const prefix = variableOf(controlPlane, ETCD_SETTINGS.etcdPrefix.env) ?? ETCD_SETTINGS.etcdPrefix.default;
     if (secret === undefined)
       throw new Problem(
         'INVALID',
@@ -45,6 +59,19 @@ export const clusterBackup = clusterCommand({
     });
   },
 });
+
+/** The Deployment of the hub or the operators in `namespace`, or without one that of the cluster's operators. */
+async function findControlPlane(kubectl: Kubectl, namespace: string | undefined): Promise<WorkloadResource> {
+  if (namespace === undefined) return (await findInstallation(kubectl)).operator;
+  const [found, another] = (
+    await kubectl.list<WorkloadResource>(['deployments.apps'], ...CONTROL_PLANES)
+  ).filter(({ metadata }) => metadata.namespace === namespace);
+  if (found !== undefined && another === undefined) return found;
+  throw new Problem(
+    'NOT_FOUND',
+    `namespace "${namespace}" must have exactly one release of Flyball: helm list -A shows them`,
+  );
+}
 
 async function findMember(kubectl: Kubectl, namespace: string): Promise<string> {
   const member = (await kubectl.list<PodResource>(['pods'], ...MEMBERS)).find(

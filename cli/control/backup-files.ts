@@ -1,0 +1,79 @@
+// Writes and reads the files of backups. The backup code is loaded lazily, to save memory in other commands.
+
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createClock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readTextFile } from '../../lib/runtime/text-file.ts';
+import { replaceFile } from '../../lib/state-file/replace-file.ts';
+import type { Backup } from '../../operator/backup/backup.ts';
+import type { Store } from '../../operator/store/store.ts';
+
+/** The names that `saveInFolder` gives. They sort by time. */
+const SCHEDULED = /^flyball-\d{8}T\d{6}\.\d{3}Z\.backup$/;
+
+/** Saves a backup in `file`, and resolves to the text to print. Rejects with a Problem. */
+export function save(store: Store, file: string): Promise<string> {
+  return saveAfter(store, file, [file]);
+}
+
+/**
+ * Adds a backup to `folder`, and then deletes the oldest beyond `keep`. Files with other names are left alone. Resolves
+ * to the text to print. Rejects with a Problem; nothing is deleted unless the new backup was written.
+ */
+export async function saveInFolder(store: Store, folder: string, keep: number): Promise<string> {
+  const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `cannot read ${folder} (${error.code}): with --keep, give an existing folder`,
+    );
+  });
+  const newestFirst = names
+    .filter((name) => SCHEDULED.test(name))
+    .map((name) => join(folder, name))
+    .sort()
+    .reverse();
+  const time = new Date(createClock().wallMs()).toISOString().replace(/[-:]/g, '');
+  const saved = await saveAfter(store, join(folder, `flyball-${time}.backup`), newestFirst);
+  const surplus = newestFirst.slice(keep - 1);
+  for (const file of surplus)
+    await rm(file, { force: true }).catch((error: NodeJS.ErrnoException) => {
+      throw new Problem('INVALID', `saved the backup, but failed to delete ${file} (${error.code})`);
+    });
+  return saved + surplus.map((file) => `deleted ${file}\n`).join('');
+}
+
+/** Rejects with a Problem (INVALID) if the file cannot be read, or is not a complete backup. */
+export async function readBackup(file: string): Promise<Backup> {
+  const { parseBackup } = await import('../../operator/backup/backup.ts');
+  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `cannot read ${file} (${error.code}): give a file that \`backup save\` wrote`,
+    );
+  });
+  return parseBackup(text, file);
+}
+
+/** Saves a backup in `file`, unless the first valid one of the `earlier` files is of other data. */
+async function saveAfter(store: Store, file: string, earlier: readonly string[]): Promise<string> {
+  const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
+  const taken = await takeBackup(store, createClock().wallMs());
+  // A scheduled backup still runs after etcd has lost its volume, and would replace the only good copies.
+  for (const previous of earlier) {
+    const before = await readBackup(previous).catch(() => undefined);
+    if (before === undefined) continue;
+    if (lineageOf(before) === lineageOf(taken)) break;
+    throw new Problem(
+      'CONFLICT',
+      `${previous} is the backup of another etcd, or of this one before it was emptied: restore it, or give another ${previous === file ? 'file' : 'folder'}`,
+    );
+  }
+  await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem(
+      'INVALID',
+      `cannot write ${file} (${error.code}): give a file that this user may write`,
+    );
+  });
+  return `saved ${taken.entries.length} keys in ${file}\n`;
+}
