@@ -32,5 +32,5 @@ const adminRequests = `${ORIGIN.replace('core/policy/description', 'operator/kub
 writeFileSync(new URL('crds/adminrequests.yaml', root), adminRequests);
 writeFileSync(
   new URL('helm/flyball/templates/crds.yaml', root),
-  `{{- if .Values.crds.enabled }}\n${ORIGIN}${crds.map(toTemplate).join('---\n')}---\n${adminRequests}{{- end }}\n`,
+  `{{- if and .Values.crds.enabled (not (.Values.hub).clusters) }}\n${ORIGIN}${crds.map(toTemplate).join('---\n')}---\n${adminRequests}{{- end }}\n`,
 );

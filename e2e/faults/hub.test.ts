@@ -1,18 +1,16 @@
 // Two clusters spend the budgets of one policy through a hub, with one provider as the judge. Each has agents of two
-// teams, which want more than they may have. The steps build on each other.
+// teams, which want more than they may have. The hub is installed as the guide says. The steps build on each other.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { findFreePort } from '../../examples/cluster/cluster.ts';
-import { startEtcd } from '../../examples/cluster/etcd.ts';
-import { FLYBALL, type Member, startMember } from '../../examples/cluster/member.ts';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
-import { BRIDGE_HOST, type Bridge, startBridge } from '../cluster/bridge.ts';
-import { runProgram } from '../cluster/program.ts';
+import { BRIDGE_HOST, type Bridge, exposeService, startBridge } from '../cluster/bridge.ts';
+import { Doctor } from '../doctor.ts';
 import { Installation } from '../installation.ts';
+import type { Placeholders } from '../manual.ts';
 
 const POLICY = new URL('../manifests/company.yaml', import.meta.url).pathname;
 
@@ -21,41 +19,57 @@ const BUDGET = { sales: 100_000, research: 400_000, company: 450_000 };
 
 const PATIENCE = { timeout: 120_000 };
 
-/** Makes a CA in the folder `$0`, and a folder with ca.crt, tls.crt and tls.key for the hub and for each cluster. */
-const CERTIFICATES = `cd "$0"
-  issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "$@"; }
-  issue -subj /CN=ca -keyout ca.key -out ca.crt
-  for name in hub eu us; do
-    mkdir $name && cp ca.crt $name
-    issue -subj /CN=$name -keyout $name/tls.key -out $name/tls.crt -CA ca.crt -CAkey ca.key \\
-      -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:${BRIDGE_HOST}
-  done`;
+const GUIDE = 'docs/guides/teams-and-clusters.md';
+const HUB_NAMESPACE = 'flyball-hub';
 
 type Site = { readonly installation: Installation; readonly link: Bridge };
 
-const cleanups: (() => unknown)[] = [];
+const folder = mkdtempSync(join(tmpdir(), 'flyball-hub-'));
+const TLS = { 'hub-tls': join(folder, 'hub-tls') };
+const cleanups: (() => unknown)[] = [() => rmSync(folder, { recursive: true })];
 let provider: Provider;
-let hubWords: readonly string[];
-let hub: Member;
+/** The hub runs in this cluster, which reaches it by the same way as the other. */
 let eu: Site;
 let us: Site;
 
-async function startHub(): Promise<void> {
-  const words = ['control', '--policies', POLICY, '--clusters', 'eu,us', ...hubWords];
-  hub = await startMember(FLYBALL, words, /metrics on (\S+)\/metrics/);
+async function createCluster(name: string): Promise<Installation> {
+  const installation = await Installation.create(`flyball-hub-${name}`);
+  cleanups.push(() => installation.cluster.stop());
+  return installation;
 }
 
-async function startSite(name: string, hubPort: number, hubTls: string): Promise<Site> {
-  const installation = await Installation.create(`flyball-hub-${name}`);
+async function createCertificates(installation: Installation, changes: Placeholders = {}): Promise<void> {
+  await installation.follow(`${GUIDE}#create-the-certificates`, {
+    ...TLS,
+    ...changes,
+    'DNS:hub.example.com': `IP:${BRIDGE_HOST}`,
+  });
+}
+
+/** Resolves to the hub's port on loopback. */
+async function installHub(installation: Installation): Promise<number> {
+  await createCertificates(installation);
+  await installation.follow(`${GUIDE}#install-the-hub`, {
+    ...TLS,
+    'company.yaml': POLICY,
+    LoadBalancer: 'NodePort',
+  });
+  const service = await exposeService(installation.cluster, `hub.${HUB_NAMESPACE}.svc.cluster.local`, 15590);
+  cleanups.push(service.close);
+  return service.port;
+}
+
+async function connect(installation: Installation, name: string, hubPort: number): Promise<Site> {
   const { cluster } = installation;
-  cleanups.push(() => cluster.stop());
   const link = await startBridge(cluster, 15590, hubPort);
   const models = await startBridge(cluster, 4010, Number(new URL(provider.url).port));
   cleanups.push(link.close, models.close);
-  await installation.kubectl('create', 'namespace', 'flyball');
-  await installation.kubectl('create', 'secret', 'generic', 'hub', '-n', 'flyball', `--from-file=${hubTls}`);
-  await installation.install(`hub.url=https://${BRIDGE_HOST}:15590`, 'hub.tlsSecret=hub');
-  await installation.apply('company.yaml');
+  await installation.follow(`${GUIDE}#connect-a-cluster`, {
+    ...TLS,
+    CLUSTER: name,
+    'hub.example.com': BRIDGE_HOST,
+    'company.yaml': POLICY,
+  });
   return { installation, link };
 }
 
@@ -67,23 +81,17 @@ async function startTeams({ installation }: Site, cluster: string): Promise<void
 }
 
 beforeAll(async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'flyball-hub-'));
-  cleanups.push(() => rmSync(folder, { recursive: true }));
-  await runProgram('sh', ['-ec', CERTIFICATES, folder]);
-  const [etcd, port] = await Promise.all([startEtcd(join(folder, 'etcd')), findFreePort()]);
   provider = await createProvider();
-  cleanups.push(etcd.kill, () => provider.close());
-  const own = (file: string): string => join(folder, 'hub', file);
-  hubWords = [
-    ...['--etcd', etcd.url, '--listen', `127.0.0.1:${port}`, '--health', '127.0.0.1:0', '--page-port', 'off'],
-    ...['--tls-cert', own('tls.crt'), '--tls-key', own('tls.key'), '--tls-ca', own('ca.crt')],
-  ];
-  await startHub();
-  cleanups.push(() => hub.kill());
-  eu = await startSite('eu', port, join(folder, 'eu'));
-  us = await startSite('us', port, join(folder, 'us'));
+  cleanups.push(() => provider.close());
+  const first = await createCluster('eu');
+  const port = await installHub(first);
+  await first.install();
+  eu = await connect(first, 'eu', port);
+  const second = await createCluster('us');
+  await second.install();
+  us = await connect(second, 'us', port);
   await Promise.all([startTeams(eu, 'eu'), startTeams(us, 'us')]);
-}, 900_000);
+}, 1_200_000);
 
 afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
@@ -105,44 +113,88 @@ async function expectResearchToGoOn(): Promise<void> {
 
 it('agents of both clusters draw on the budgets', expectResearchToGoOn, 300_000);
 
-it('a cluster that is cut off for a minute spends what it holds, and the other goes on', async () => {
-  us.link.cut();
-  await pause(5_000);
-  const before = { eu: billed('eu-'), us: billed('us-') };
-  await pause(55_000);
-  expect(billed('eu-')).toBeGreaterThan(before.eu);
-  expect(billed('us-')).toBeGreaterThan(before.us);
-  us.link.mend();
-  await expectResearchToGoOn();
-});
+function readReason({ installation }: Site): Promise<string> {
+  const path = 'jsonpath={.status.conditions[?(@.type=="Enforced")].reason}';
+  return installation.kubectl('get', 'clusterratelimitpolicy', 'company', '-o', path);
+}
 
-it('both go on after the operators of one are killed', async () => {
-  const { installation } = eu;
-  const operators = ['pods', '-n', 'flyball', '-l', 'app.kubernetes.io/component=operator'];
+/** The values of a series at each pod of a component. */
+async function scrape(
+  { installation }: Site,
+  component: 'operator' | 'hub',
+  series: string,
+): Promise<number[]> {
+  const namespace = component === 'hub' ? HUB_NAMESPACE : 'flyball';
+  const pods = await installation.kubectl(
+    'get',
+    'pods',
+    '-n',
+    namespace,
+    '-l',
+    `app.kubernetes.io/component=${component}`,
+    '-o',
+    'name',
+  );
+  return Promise.all(
+    pods
+      .trim()
+      .split('\n')
+      .map(async (pod) => {
+        const path = `/api/v1/namespaces/${namespace}/${pod.replace('pod/', 'pods/')}:15592/proxy/metrics`;
+        const lines = (await installation.kubectl('get', '--raw', path)).split('\n');
+        return Number(lines.find((line) => line.startsWith(`${series} `))?.split(' ')[1]);
+      }),
+  );
+}
+
+/** Kills the containers of a component, and resolves once they have restarted. */
+async function kill({ installation }: Site, component: 'operator' | 'hub'): Promise<void> {
+  const pods = ['pods', '-A', '-l', `app.kubernetes.io/component=${component}`];
   const field = (name: string): Promise<string> =>
-    installation.kubectl(
-      'get',
-      ...operators,
-      '-o',
-      `jsonpath={.items[*].status.containerStatuses[0].${name}}`,
-    );
+    installation.kubectl('get', ...pods, '-o', `jsonpath={.items[*].status.containerStatuses[0].${name}}`);
   for (const id of (await field('containerID')).replaceAll('containerd://', '').split(' '))
     await installation.cluster.onNode(`ctr -n k8s.io task kill -s KILL ${id}`);
-  await expect.poll(() => field('restartCount'), PATIENCE).toBe('1 1');
-  await expect.poll(() => field('ready'), PATIENCE).toBe('true true');
+  await expect.poll(() => field('restartCount'), PATIENCE).toMatch(/^1( 1)*$/);
+  await expect.poll(() => field('ready'), PATIENCE).toMatch(/^true( true)*$/);
+}
+
+it('a cluster that is cut off reports it while it still spends its chunk, and the other continues', async () => {
+  const readOutage = async () =>
+    Math.max(...(await scrape(us, 'operator', 'flyball_control_hub_outage_seconds')));
+  const doctor = new Doctor(us.installation.cluster);
+  await expect.poll(() => readReason(us), PATIENCE).toBe('Enforced');
+  const cutMs = performance.now();
+  us.link.cut();
+  await expect.poll(() => readReason(us), PATIENCE).toBe('HubUnreachable');
+  process.stdout.write(`the status showed the cut after ${Math.round(performance.now() - cutMs)} ms\n`);
+  const before = { eu: billed('eu-'), us: billed('us-') };
+  expect((await doctor.named('hub-unreachable')).where).toBe(`hub https://${BRIDGE_HOST}:15590`);
+  // The threshold of the alert.
+  await expect.poll(readOutage, PATIENCE).toBeGreaterThan(30);
+  await pause(Math.max(0, cutMs + 60_000 - performance.now()));
+  expect(billed('eu-')).toBeGreaterThan(before.eu);
+  expect(billed('us-')).toBeGreaterThan(before.us);
+  expect(await readReason(eu)).toBe('Enforced');
+  us.link.mend();
+  await expect.poll(() => readReason(us), PATIENCE).toBe('Enforced');
+  await expectResearchToGoOn();
+  await doctor.gone('hub-unreachable');
+}, 400_000);
+
+it('both go on after the operators of one are killed', async () => {
+  await kill(eu, 'operator');
   await expectResearchToGoOn();
 }, 300_000);
 
 it('both go on after the hub is killed and started again', async () => {
-  await hub.kill();
-  await startHub();
+  await kill(eu, 'hub');
   await expectResearchToGoOn();
 }, 300_000);
 
 it('the budgets are used up, and none is exceeded', async () => {
   // Longer than any fault delays a call.
   for (let before = -1; billed() > before; await pause(20_000)) before = billed();
-  const out = await runProgram(FLYBALL, ['top', '--control', hub.said[1] ?? '']);
+  const out = await eu.installation.follow(`${GUIDE}#operate-the-hub`, { 'company.yaml': POLICY });
   process.stdout.write(
     `${out}\nbilled: ${['', 'sales', 'research', 'eu-', 'us-'].map((part) => `${part || 'all'} ${billed(part)}`)}\n`,
   );
@@ -155,3 +207,45 @@ it('the budgets are used up, and none is exceeded', async () => {
   for (const cluster of ['eu', 'us'])
     expect(out).toMatch(new RegExp(`^${cluster} .* label:team=research `, 'm'));
 }, 600_000);
+
+it('certificates of a new CA are loaded without a restart', async () => {
+  const lifetime = (name: string) => `flyball_control_certificate_lifetime_seconds{certificate="${name}"}`;
+  const readDays = async (): Promise<number[]> =>
+    [
+      ...(await scrape(eu, 'hub', lifetime('server'))),
+      ...(await scrape(eu, 'operator', lifetime('hub-client'))),
+      ...(await scrape(us, 'operator', lifetime('hub-client'))),
+    ].map((seconds) => seconds / 86_400);
+  expect(await readDays()).toEqual(Array(5).fill(365));
+  rmSync(join(TLS['hub-tls'], 'ca.key'));
+  await createCertificates(eu.installation, { '-days 365 ': '-days 400 ' });
+  const secrets = [
+    [eu, 'hub', HUB_NAMESPACE],
+    [eu, 'eu', 'flyball'],
+    [us, 'us', 'flyball'],
+  ] as const;
+  for (const [{ installation }, FOLDER, NAMESPACE] of secrets)
+    await installation.follow(`${GUIDE}#renew-the-certificates`, { ...TLS, FOLDER, NAMESPACE });
+  await expect.poll(readDays, { timeout: 240_000, interval: 5_000 }).toEqual(Array(5).fill(400));
+}, 400_000);
+
+it('the hub is saved and restored, and the doctor starts it again', async () => {
+  const { installation } = eu;
+  const inHub = (...words: readonly string[]) => installation.kubectl(...words, '-n', HUB_NAMESPACE);
+  const file = join(folder, 'hub.backup');
+  await inHub('flyball', 'backup', 'save', file);
+  await inHub('scale', 'deployment/hub', '--replicas=0');
+  await inHub('wait', 'pod', '-l', 'app.kubernetes.io/component=hub', '--for=delete', '--timeout=2m');
+  await expect.poll(() => readReason(us), PATIENCE).toBe('HubUnreachable');
+  await inHub('flyball', 'backup', 'restore', file, '--spent-percent', '0');
+  await new Doctor(installation.cluster).fix('hub-not-ready');
+  // These connections are new, so they use the certificates of the new CA.
+  for (const site of [eu, us]) await expect.poll(() => readReason(site), PATIENCE).toBe('Enforced');
+  expect(billed()).toBeLessThanOrEqual(BUDGET.company);
+}, 600_000);
+
+it('a cluster without a hub says so, and the fix of the doctor removes the scope', async () => {
+  await us.installation.install('hub.url=');
+  await new Doctor(us.installation.cluster).fix('hub-missing', { edit: '/^ +scope: AllClusters/d' });
+  await expect.poll(() => readReason(us), PATIENCE).toBe('Enforced');
+}, 400_000);

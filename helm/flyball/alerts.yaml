@@ -1,10 +1,11 @@
 # Alerts for the PrometheusRule of the chart, and for any other Prometheus. The chart replaces docs/help/runbook.md with
-# notices.runbookUrl.
+# notices.runbookUrl. The series of a hub have the label control_plane="hub". Its release gets a copy of each rule that
+# excludes them, with that matcher inverted.
 groups:
 - name: flyball
   rules:
   - alert: FlyballWithoutEtcd
-    expr: max(flyball_control_store_silence_seconds) > 30
+    expr: max(flyball_control_store_silence_seconds{control_plane!="hub"}) > 30
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -13,7 +14,7 @@ groups:
       runbook_url: docs/help/runbook.md#flyballwithoutetcd
   - alert: FlyballShardsWithoutOwner
     # If no replica runs, there is no series to sum.
-    expr: 64 - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0
+    expr: 64 - (sum(flyball_control_shards{state="serving",control_plane!="hub"}) or vector(0)) > 0
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -37,6 +38,26 @@ groups:
       summary: 'Agents in {{ $labels.namespace }} are denied because their limits cannot be checked'
       description: The cause is not an exceeded limit. A shared limit has no owner, a sidecar has no policies, or usage cannot be saved. Run kubectl flyball doctor to see which.
       runbook_url: docs/help/runbook.md#flyballagentsdenied
+  - alert: FlyballHubUnreachable
+    # No `for`: the metric is a duration already, and the chunk of a new key may last only a minute.
+    expr: max(flyball_control_hub_outage_seconds) > 30
+    labels: {severity: critical}
+    annotations:
+      summary: This cluster cannot draw budgets from its hub
+      description: Calls under budgets with scope AllClusters are denied once the cluster has spent its chunk, which is at most an hour of its usage. Run kubectl flyball doctor for the cause.
+      runbook_url: docs/help/runbook.md#flyballhubunreachable
+  - alert: FlyballCertificateExpiring
+    # Flyball and cert-manager renew a certificate when a third of its lifetime is left.
+    expr: >-
+      min by (certificate) (
+      flyball_control_certificate_remaining_seconds{control_plane!="hub"}
+      < clamp_max(flyball_control_certificate_lifetime_seconds / 4, 30 * 86400))
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The certificate {{ $labels.certificate }} of Flyball expires in {{ $value | humanizeDuration }}'
+      description: It has not been renewed. Once it expires, new connections that depend on it fail.
+      runbook_url: docs/help/runbook.md#flyballcertificateexpiring
   - alert: FlyballPolicyNotEnforced
     expr: max by (policy, reason) (flyball_operator_unready_policies) > 0
     for: 10m
@@ -97,7 +118,7 @@ groups:
       description: Limits are still enforced, but the alerts on denied agents and on sidecars without an owner cannot fire. Check the PodMonitor, and the network policies for port 15582.
       runbook_url: docs/help/runbook.md#flyballsidecarsnotscraped
   - alert: FlyballWithoutPublisher
-    expr: (sum(flyball_control_publisher) or vector(0)) < 1
+    expr: (sum(flyball_control_publisher{control_plane!="hub"}) or vector(0)) < 1
     for: 2m
     labels: {severity: warning}
     annotations:
@@ -114,7 +135,7 @@ groups:
       description: Run kubectl get ratelimitpolicies.flyball.dev -A to see the affected policies.
       runbook_url: docs/help/runbook.md#flyballsidecarsbehind
   - alert: FlyballUseNotSaved
-    expr: sum(increase(flyball_control_use_writes_total{outcome="failed"}[5m])) > 0
+    expr: sum(increase(flyball_control_use_writes_total{outcome="failed",control_plane!="hub"}[5m])) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -122,7 +143,7 @@ groups:
       description: Calls under budgets are denied meanwhile. Check whether etcd is full.
       runbook_url: docs/help/runbook.md#flyballusenotsaved
   - alert: FlyballEtcdNearlyFull
-    expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
+    expr: etcd_mvcc_db_total_size_in_bytes{pod=~".+-etcd-[0-9]+",control_plane!="hub"} / etcd_server_quota_backend_bytes{pod=~".+-etcd-[0-9]+"} > 0.8
     for: 10m
     labels: {severity: warning}
     annotations:

@@ -47,12 +47,22 @@ priorityClassName: ''
 # calls. large: together a quarter of what is left. [by-use|large]
 budgetShares: by-use
 
-# The hub from which budgets with scope AllClusters are drawn: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.
+# The hub, which owns budgets with scope AllClusters: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.
 hub:
   # URL of the hub, such as https://hub.example.com:15590. [address]
   url: ''
-  # Name of a Secret with the hub's ca.crt, and this cluster's tls.crt and tls.key.
+  # Name of a Secret with the hub's ca.crt, and the tls.crt and tls.key of this cluster, or with `clusters` of the hub.
+  # Changes are picked up without a restart.
   tlsSecret: ''
+  # Makes this release the hub of these clusters, such as [eu, us], instead of a cluster's control plane. A hub has one
+  # replica, and ignores the values for sidecars, webhooks, CRDs, approvals, notices and the web UI. [texts]
+  clusters: []
+  # With clusters: the hub's policies in YAML. Set it with `--set-file hub.policies=company.yaml`.
+  policies: ''
+  # With clusters: type of the hub's Service, on port 15590. [ClusterIP|NodePort|LoadBalancer]
+  serviceType: ClusterIP
+  # With clusters: annotations for that Service, such as those for an internal load balancer. [strings]
+  serviceAnnotations: {}
 
 # Extra environment variables for the control plane: see docs/reference/command-line.md#control-plane-settings. [env]
 extraEnv: []
@@ -203,6 +213,15 @@ etcd:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
+
+# Scheduled backups of etcd: see docs/kubernetes/production.md#schedule-backups.
+backup:
+  # Schedule of the CronJob, such as @hourly or '0 3 * * *'. By default there is none.
+  schedule: ''
+  # Name of an existing PersistentVolumeClaim for the backups.
+  claim: ''
+  # Number of backups to keep. [1..10000]
+  keep: 48
 
 networkPolicy:
   # Create NetworkPolicies that allow only the traffic that the control plane and etcd need.

@@ -19,12 +19,26 @@ const FAILED_OPEN = 'apiserver_admission_webhook_fail_open_count{name="namespace
 const ADMISSION = { FlyballAdmissionFailing: ['The admission webhook of Flyball fails'] } as const;
 const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
 const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
+const HUB_OUTAGE = 'flyball_control_hub_outage_seconds';
+const DAY_S = 86_400;
+
+function certificate(name: string, lifetimeDays: number, remainingDays: number): Record<string, string> {
+  return {
+    [`flyball_control_certificate_lifetime_seconds{certificate="${name}"}`]: `${lifetimeDays * DAY_S}x40`,
+    [`flyball_control_certificate_remaining_seconds{certificate="${name}"}`]: `${remainingDays * DAY_S}x40`,
+  };
+}
 
 /** A value a minute, for 40 minutes. */
 const WELL: Record<string, string> = {
   [SILENCE]: '0x40',
   [SERVING]: '64x40',
   flyball_control_publisher: '1x40',
+  [HUB_OUTAGE]: '0x40',
+  // Just before their renewal, and a long-lived CA in its last year.
+  ...certificate('server', 7, 2.25),
+  ...certificate('etcd-server', 90, 29),
+  ...certificate('etcd-ca', 3_650, 31),
   [BUDGET]: '0.89x40',
   [ETCD]: '79x40',
   'etcd_server_quota_backend_bytes{pod="flyball-etcd-0"}': '100x40',
@@ -56,6 +70,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
       [DENIED]: ONCE,
       [FAILED]: ONCE,
       [UNSAVED]: ONCE,
+      [HUB_OUTAGE]: '0x5 25 0x34',
       [BEHIND]: '3x2 0x38',
     },
     {},
@@ -66,6 +81,44 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     {
       FlyballShardsWithoutOwner: ['64 of 64 shards of the shared limits have no owner'],
       FlyballWithoutPublisher: ['No replica publishes policies'],
+    },
+  ],
+  [
+    'the control plane is gone, and a hub in the same cluster is not',
+    {
+      [SERVING]: GONE,
+      flyball_control_publisher: GONE,
+      [SERVING.replace('}', ',control_plane="hub"}')]: '64x40',
+      'flyball_control_publisher{control_plane="hub"}': '1x40',
+    },
+    {
+      FlyballShardsWithoutOwner: ['64 of 64 shards of the shared limits have no owner'],
+      FlyballWithoutPublisher: ['No replica publishes policies'],
+    },
+  ],
+  [
+    'the link to the hub is cut',
+    { [HUB_OUTAGE]: '0+60x40' },
+    { FlyballHubUnreachable: ['This cluster cannot draw budgets from its hub'] },
+  ],
+  [
+    'an operator has not renewed its certificate',
+    certificate('server', 7, 1.5),
+    {
+      FlyballCertificateExpiring: [
+        'The certificate server of Flyball expires in 1d 12h 0m 0s',
+        { certificate: 'server' },
+      ],
+    },
+  ],
+  [
+    'the certificate for the hub expires within a month',
+    certificate('hub-client', 365, 29),
+    {
+      FlyballCertificateExpiring: [
+        'The certificate hub-client of Flyball expires in 29d 0h 0m 0s',
+        { certificate: 'hub-client' },
+      ],
     },
   ],
   [

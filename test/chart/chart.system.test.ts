@@ -320,7 +320,7 @@ describe('the chart', () => {
   it.each([
     [
       'FlyballShardsWithoutOwner',
-      `${SHARDS} - (sum(flyball_control_shards{state="serving"}) or vector(0)) > 0`,
+      `${SHARDS} - (sum(flyball_control_shards{state="serving",control_plane!="hub"}) or vector(0)) > 0`,
     ],
     ['FlyballSidecarsWithoutOwner', 'flyball_ownerless_limits'],
   ])('alerts of lost owners with %s', (alert, expr) => {

@@ -36,13 +36,16 @@ const POLICY = policyOf([
   '{name: once, unit: Requests, match: {models: [gpt-5]}, budget: {limit: 1, period: Total}}',
 ]);
 
-/** What needs an API server, a pod, a full etcd or a failing webhook of another kind. */
+/** What needs an API server, a pod, a hub, certificates, a full etcd or a failing webhook of another kind. */
 const WITHOUT_SERIES = [
   'flyball_operator_unready_policies',
   'flyball_past_sidecar{certainty="sure"}',
   'flyball_control_approval_webhooks_total{outcome="failed"}',
   'flyball_task_webhooks_total{outcome="failed"}',
-  'flyball_control_use_writes_total{outcome="failed"}',
+  'flyball_control_use_writes_total{outcome="failed",control_plane!="hub"}',
+  'flyball_control_hub_outage_seconds',
+  'flyball_control_certificate_remaining_seconds{control_plane!="hub"}',
+  'flyball_control_certificate_lifetime_seconds',
 ];
 
 async function startScraped() {

@@ -34,6 +34,41 @@ https://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:15590
 {{- if .Values.etcd.endpoints }}{{ join "," .Values.etcd.endpoints }}{{ else }}{{ $root := . }}{{ range $i := until (int .Values.etcd.replicas) }}{{ if $i }},{{ end }}https://{{ $root.Release.Name }}-etcd-{{ $i }}.{{ $root.Release.Name }}-etcd.{{ $root.Release.Namespace }}.svc:2379{{ end }}{{ end -}}
 {{- end }}
 
+{{- /* The variables with which a container reaches etcd. It mounts etcd.tlsSecret at /etc/etcd. */}}
+{{- define "flyball.etcdEnv" -}}
+- {name: FLYBALL_ETCD, value: '{{ include "flyball.etcd" . }}'}
+{{- with .Values.etcd }}
+{{- with .prefix }}
+- {name: FLYBALL_ETCD_PREFIX, value: {{ quote . }}}
+{{- end }}
+{{- if .endpoints }}
+{{- if .tlsSecret }}
+- {name: FLYBALL_ETCD_CA, value: /etc/etcd/ca.crt}
+{{- end }}
+{{- if .userSecret }}
+- {name: FLYBALL_ETCD_USER, valueFrom: {secretKeyRef: {name: {{ .userSecret }}, key: username}}}
+- {name: FLYBALL_ETCD_PASSWORD, valueFrom: {secretKeyRef: {name: {{ .userSecret }}, key: password}}}
+{{- else if .tlsSecret }}
+- {name: FLYBALL_ETCD_CERT, value: /etc/etcd/tls.crt}
+- {name: FLYBALL_ETCD_KEY, value: /etc/etcd/tls.key}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The name, namespace and labels of an object of a component. */}}
+{{- define "flyball.metadata" -}}
+name: {{ .name }}
+namespace: {{ .root.Release.Namespace | quote }}
+labels: {{- include "flyball.labels" .root | nindent 2 }}
+  app.kubernetes.io/component: {{ .component }}
+{{- end }}
+
+{{- /* The component whose pods are the control plane. */}}
+{{- define "flyball.controlPlane" -}}
+{{ if (.Values.hub).clusters }}hub{{ else }}operator{{ end }}
+{{- end }}
+
 {{- define "flyball.restricted" -}}
 runAsNonRoot: true
 allowPrivilegeEscalation: false

@@ -1,3 +1,4 @@
+{{- if not (.Values.hub).clusters }}
 # Namespaces with the label flyball.dev/enforce=true reject pods without a valid sidecar. The API server enforces that
 # by itself, even while no replica runs.
 apiVersion: admissionregistration.k8s.io/v1
@@ -100,3 +101,4 @@ metadata:
 spec:
   policyName: {{ .Release.Name }}-enforce
   validationActions: [Deny]
+{{- end }}

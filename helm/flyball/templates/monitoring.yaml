@@ -1,5 +1,6 @@
 {{- with .Values.monitoring }}
 {{- $labels := merge (include "flyball.labels" $ | fromYaml) .labels | toYaml }}
+{{- $isHub := ($.Values.hub).clusters }}
 {{- if .podMonitors }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -11,8 +12,13 @@ spec:
   selector:
     matchLabels: {{- include "flyball.selector" $ | nindent 6 }}
     matchExpressions:
-    - {key: app.kubernetes.io/component, operator: In, values: [operator, etcd]}
+    - {key: app.kubernetes.io/component, operator: In, values: [{{ include "flyball.controlPlane" $ }}, etcd]}
   podMetricsEndpoints:
+  {{- if $isHub }}
+  # The alerts tell a hub from a cluster's control plane by this label.
+  - {port: health, relabelings: [{action: replace, targetLabel: control_plane, replacement: hub}]}
+  - {port: metrics, relabelings: [{action: replace, targetLabel: control_plane, replacement: hub}]}
+  {{- else }}
   - {port: health}
   - {port: metrics}
 ---
@@ -28,6 +34,7 @@ spec:
   namespaceSelector: {any: true}
   podMetricsEndpoints:
   - {port: flyball-metrics}
+  {{- end }}
 {{- end }}
 {{- if .alerts }}
 ---
@@ -37,7 +44,21 @@ metadata:
   name: {{ $.Release.Name }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
-spec: {{- $.Files.Get "alerts.yaml" | replace "docs/help/runbook.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/help/runbook.md")) | nindent 2 }}
+{{- $alerts := $.Files.Get "alerts.yaml" | replace "docs/help/runbook.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/help/runbook.md")) }}
+{{- if $isHub }}
+spec:
+  groups:
+  - name: flyball-hub
+    rules:
+    {{- range (first (fromYaml $alerts).groups).rules }}
+    {{- if contains `control_plane!="hub"` .expr }}
+    {{- $own := dict "expr" (replace `control_plane!="hub"` `control_plane="hub"` .expr) "labels" (dict "control_plane" "hub") }}
+    - {{ merge $own . | toJson }}
+    {{- end }}
+    {{- end }}
+{{- else }}
+spec: {{- $alerts | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- if .dashboard }}
 ---

@@ -6,18 +6,25 @@ metadata:
   name: {{ .Release.Name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
-    app.kubernetes.io/component: operator
+    app.kubernetes.io/component: {{ include "flyball.controlPlane" . }}
 spec:
   podSelector:
     matchLabels: {{- include "flyball.selector" . | nindent 6 }}
-      app.kubernetes.io/component: operator
+      app.kubernetes.io/component: {{ include "flyball.controlPlane" . }}
   policyTypes: [Ingress, Egress]
   ingress:
+  {{- if (.Values.hub).clusters }}
+  # Clusters, whose addresses a chart cannot know, and Prometheus.
+  - ports: [{port: control}]
+  - from: [{namespaceSelector: {}}]
+    ports: [{port: health}]
+  {{- else }}
   # Sidecars, and Prometheus.
   - from: [{namespaceSelector: {}}]
     ports: [{port: control}, {port: health}]
   # The API server, whose address a chart cannot know.
   - ports: [{port: webhook}]
+  {{- end }}
   {{- if (.Values.page).url }}
   # An Ingress or a proxy, which may be outside of the cluster. Forwarded ports need no rule.
   - ports: [{port: page}]
@@ -70,7 +77,7 @@ spec:
   - from:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
-          app.kubernetes.io/component: operator
+          app.kubernetes.io/component: {{ include "flyball.controlPlane" . }}
     ports: [{port: client}]
   - from:
     - podSelector:
@@ -88,6 +95,7 @@ spec:
           app.kubernetes.io/component: etcd
     ports: [{port: 2380}, {port: 2379}]
   {{- end }}
+{{- if not (.Values.hub).clusters }}
 ---
 # For the pod of `helm test`.
 apiVersion: networking.k8s.io/v1
@@ -109,4 +117,5 @@ spec:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
           app.kubernetes.io/component: operator
     ports: [{port: 15590}]
+{{- end }}
 {{- end }}

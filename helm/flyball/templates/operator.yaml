@@ -1,3 +1,4 @@
+{{- if not (.Values.hub).clusters }}
 {{- $webhookPort := (.Values.webhook).port | default 15594 | int }}
 {{- if has $webhookPort (list 15590 15592 15596 15598) }}
 {{- fail (printf "webhook.port: the control plane uses %d for something else: choose another port, such as 10250" $webhookPort) }}
@@ -44,25 +45,9 @@ spec:
         {{- if ne $webhookPort 15594 }}
         - {name: FLYBALL_WEBHOOK, value: '*:{{ $webhookPort }}'}
         {{- end }}
-        - {name: FLYBALL_ETCD, value: '{{ include "flyball.etcd" . }}'}
-        {{- with .Values.etcd }}
-        {{- with .prefix }}
-        - {name: FLYBALL_ETCD_PREFIX, value: {{ quote . }}}
-        {{- end }}
-        {{- if not .endpoints }}
-        - {name: FLYBALL_OWN_ETCD, value: {{ $.Release.Name }}-etcd}
-        {{- else }}
-        {{- if .tlsSecret }}
-        - {name: FLYBALL_ETCD_CA, value: /etc/etcd/ca.crt}
-        {{- end }}
-        {{- if .userSecret }}
-        - {name: FLYBALL_ETCD_USER, valueFrom: {secretKeyRef: {name: {{ .userSecret }}, key: username}}}
-        - {name: FLYBALL_ETCD_PASSWORD, valueFrom: {secretKeyRef: {name: {{ .userSecret }}, key: password}}}
-        {{- else if .tlsSecret }}
-        - {name: FLYBALL_ETCD_CERT, value: /etc/etcd/tls.crt}
-        - {name: FLYBALL_ETCD_KEY, value: /etc/etcd/tls.key}
-        {{- end }}
-        {{- end }}
+        {{- include "flyball.etcdEnv" . | nindent 8 }}
+        {{- if not .Values.etcd.endpoints }}
+        - {name: FLYBALL_OWN_ETCD, value: {{ .Release.Name }}-etcd}
         {{- end }}
         - {name: FLYBALL_SIDECAR_IMAGE, value: {{ include "flyball.ownImage" . }}}
         - {name: FLYBALL_SIDECAR_PULL_POLICY, value: {{ .Values.image.pullPolicy }}}
@@ -202,4 +187,5 @@ spec:
   selector:
     matchLabels: {{- include "flyball.selector" . | nindent 6 }}
       app.kubernetes.io/component: operator
+{{- end }}
 {{- end }}

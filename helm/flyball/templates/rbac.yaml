@@ -1,3 +1,4 @@
+{{- if not (.Values.hub).clusters }}
 {{- $account := include "flyball.account" . }}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
@@ -165,5 +166,6 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $.Rel
 subjects:
 {{- range . }}
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ quote . }}}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if not (.Values.hub).clusters }}
 {{- /* `helm test` checks that a sidecar finds the control plane, verifies it, authenticates, and gets policies. */}}
 {{- /* A failed test pod is kept, so that you can read its log. */}}
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
@@ -48,3 +49,4 @@ spec:
       sources:
       - configMap: {name: flyball-ca}
       - serviceAccountToken: {audience: flyball.dev/control-plane, path: token}
+{{- end }}

@@ -1,3 +1,4 @@
+{{- if not (.Values.hub).clusters }}
 {{- /* Helm creates and deletes this object before it removes anything. The webhook uninstall.flyball.dev reports that
 to an operator, which sets the status of policies to Unknown.
 A Job would hang the uninstall if its pod cannot start. */}}
@@ -11,3 +12,4 @@ metadata:
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}

@@ -6,6 +6,7 @@ timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
 reinvocationPolicy: IfNeeded
 matchPolicy: Equivalent
 {{- end }}
+{{- if not (.Values.hub).clusters }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -72,3 +73,4 @@ webhooks:
   failurePolicy: Fail
   rules: [{apiGroups: [flyball.dev], apiVersions: ['*'], operations: [CREATE], resources: [adminrequests]}]
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /admin}}
+{{- end }}

@@ -1,0 +1,37 @@
+// The chart's scheduled backups, without a cluster. e2e/maintenance.slow.test.ts runs them.
+
+import { expect, it } from 'vitest';
+import { find, render } from './chart.ts';
+
+const BACKUP = ['backup.schedule=@hourly', 'backup.claim=backups'];
+
+function podOf(...values: readonly string[]) {
+  return find(render(...BACKUP, ...values), 'CronJob', 'limits-backup').spec.jobTemplate.spec.template.spec;
+}
+
+it('there is no CronJob by default, and a schedule needs a claim', () => {
+  expect(render().map(({ kind }) => kind)).not.toContain('CronJob');
+  expect(() => render('backup.schedule=@hourly')).toThrow('needs backup.claim');
+  expect(() => render(...BACKUP, 'backup.keep=0')).toThrow('/backup/keep');
+});
+
+it("a backup of the chart's etcd does not get the key of its CA", () => {
+  const { containers, volumes } = podOf('backup.keep=7');
+  expect(containers[0].args).toEqual(['backup', 'save', '/backups', '--keep=7']);
+  expect(volumes[1].secret.items).toMatchObject([{ key: 'ca.crt' }, { key: 'tls.crt' }, { key: 'tls.key' }]);
+});
+
+it('a backup of your own etcd has the settings of the operators', () => {
+  const values = [
+    'etcd.endpoints={https://etcd:2379}',
+    'etcd.tlsSecret=tls',
+    'etcd.userSecret=user',
+    'etcd.prefix=/a/',
+  ];
+  const { env } = find(render(...values), 'Deployment', 'limits').spec.template.spec.containers[0];
+  const { containers, volumes } = podOf(...values);
+  expect(containers[0].env).toEqual(
+    env.filter(({ name }: { name: string }) => name.startsWith('FLYBALL_ETCD')),
+  );
+  expect(volumes).toContainEqual({ name: 'etcd', secret: { secretName: 'tls' } });
+});
