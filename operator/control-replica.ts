@@ -101,7 +101,7 @@ export class ControlReplica implements ClaimUser {
     this.#writeOffs = this.#createWriteOffs();
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
-    this.stops = new ReplicaStops(store, clock);
+    this.stops = new ReplicaStops(store, clock, options);
     this.#tasks = new SharedTasks(store, clock);
     this.approvals = new ReplicaApprovals({
       ...options,
@@ -122,6 +122,7 @@ export class ControlReplica implements ClaimUser {
       podLabels: options.podLabels,
       approvals: this.approvals.keeper,
       notices: this.notices,
+      stops: this.stops,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),

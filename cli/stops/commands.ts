@@ -236,7 +236,8 @@ function placeOf({ kind }: Target): string {
     : 'at the control plane';
 }
 
-function toRow({ atMs, by, kind, target, untilMs, reason }: StopAction): string[] {
+function toRow({ atMs, by, kind, target, untilMs, reason, recoveredAtMs }: StopAction): string[] {
   const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
-  return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
+  const act = recoveredAtMs === undefined ? kind : `${kind} (recovered ${toTimestamp(recoveredAtMs)})`;
+  return [toTimestamp(atMs), by, act, describeTarget(target), until, reason];
 }

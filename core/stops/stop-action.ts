@@ -16,6 +16,8 @@ export type StopAction = Stop & {
    * rights, and so does every action of an earlier version.
    */
   readonly rights?: 'namespace';
+  /** Only in the history: when the control plane recovered this action, which etcd had lost. */
+  readonly recoveredAtMs?: number;
 };
 
 /** The stops that are active after an action, the oldest first. It replaces or lifts the stop with its target, and no other. */
@@ -61,7 +63,8 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
 }
 
 /** As JSON data, in format 1 of docs/reference/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
-export function toActionData({ kind, atMs, by, target, untilMs, reason, rights }: StopAction): object {
+export function toActionData(action: StopAction): object {
+  const { kind, atMs, by, target, untilMs, reason, rights, recoveredAtMs } = action;
   return {
     act: kind,
     at: toTimestamp(atMs - (atMs % 1_000)),
@@ -70,6 +73,7 @@ export function toActionData({ kind, atMs, by, target, untilMs, reason, rights }
     ...(Number.isFinite(untilMs) && { until: toTimestamp(untilMs) }),
     ...(reason !== '' && { reason }),
     ...(rights !== undefined && { rights }),
+    ...(recoveredAtMs !== undefined && { recoveredAt: toTimestamp(recoveredAtMs) }),
   };
 }
 
@@ -86,6 +90,16 @@ export function parseAction(data: unknown): StopAction | undefined {
   if (typeof by !== 'string' || typeof reason !== 'string' || !isTarget(target)) return undefined;
   if (atMs === undefined || untilMs === undefined) return undefined;
   return { kind, atMs, by, target, untilMs, reason, ...toRights(data.rights) };
+}
+
+/** Like `parseActions`, for a history. Only there can an action be marked as recovered, so no author can claim that. */
+export function parseHistory(list: unknown): StopAction[] {
+  if (!Array.isArray(list)) return [];
+  return list.flatMap((data: unknown) => {
+    const action = parseAction(data);
+    const recoveredAtMs = isMap(data) ? parseTimestamp(data.recoveredAt) : undefined;
+    return action === undefined ? [] : { ...action, ...(recoveredAtMs !== undefined && { recoveredAtMs }) };
+  });
 }
 
 /** The valid acts in a list; empty if the data is not a list. */

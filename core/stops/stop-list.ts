@@ -8,18 +8,22 @@ export type StopList = {
   /** Ascending; 0 before the first action. */
   readonly revision: number;
   readonly stops: readonly StopAction[];
+  /** Proof that a replica sent this list. The list in etcd has none, nor has one with unsaved stops. */
+  readonly signatures?: readonly string[];
 };
 
 export const NO_STOPS: StopList = { revision: 0, stops: [] };
 
 /** As JSON, in format 1 of docs/reference/compatibility.md. */
-export function formatStopList({ revision, stops }: StopList): string {
-  return JSON.stringify({ revision, stops: stops.map(toActionData) });
+export function formatStopList({ revision, stops, signatures }: StopList): string {
+  return JSON.stringify({ revision, stops: stops.map(toActionData), signatures });
 }
 
 /** Reads what `formatStopList` wrote; undefined for anything else. */
 export function parseStopList(text: string): StopList | undefined {
   const data = parseJsonText(text);
   if (!isMap(data) || !Number.isSafeInteger(data.revision) || !Array.isArray(data.stops)) return undefined;
-  return { revision: Number(data.revision), stops: parseActions(data.stops) };
+  const list = { revision: Number(data.revision), stops: parseActions(data.stops) };
+  if (!Array.isArray(data.signatures)) return list;
+  return { ...list, signatures: data.signatures.filter((each) => typeof each === 'string') };
 }

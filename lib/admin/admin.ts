@@ -21,7 +21,13 @@ import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { AMOUNTS } from '../../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
-import { parseAction, parseActions, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import {
+  parseAction,
+  parseActions,
+  parseHistory,
+  type StopAction,
+  toActionData,
+} from '../../core/stops/stop-action.ts';
 import type { PrivateRoutes } from '../runtime/health-server.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -94,7 +100,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
   stopHistory: {
     ...getWithoutInput('/v1/stops/history', 'stops'),
     toBody: (actions) => actions.map(toActionData),
-    parseBody: parseActions,
+    parseBody: parseHistory,
   },
   stop: postStop('/v1/stop'),
   resume: postStop('/v1/resume'),

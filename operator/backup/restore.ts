@@ -33,6 +33,7 @@ import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
 import { UseTable } from '../shards/use-table.ts';
+import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, type BackupEntry, isTransient } from './backup.ts';
@@ -106,6 +107,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     ...toNewest(entry, registry.head.policies),
     // Links to the page that were revoked since must not open it again.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
+    toRecoveryStart(clock.wallMs()),
     // The data now belongs to the installation that starts next, which may be in a new cluster.
     { kind: 'delete', key: INSTALLATION_KEY },
     ...CLAIMS.map((claim): StoreChange => ({ kind: 'delete', key: claimKey(claim) })),

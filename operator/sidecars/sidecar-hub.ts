@@ -5,7 +5,7 @@ import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
-import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
+import type { StopList } from '../../core/stops/stop-list.ts';
 import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
 import { compressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -23,6 +23,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
+import type { ReplicaStops } from '../stops/replica-stops.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { LabelPush, type LabelSource } from './label-push.ts';
@@ -40,6 +41,7 @@ import {
   toSharedResponse,
   type UsageOrActivity,
 } from './sidecar-stream.ts';
+import { StopPush } from './stop-push.ts';
 import { TurnQueue } from './turn-queue.ts';
 
 /** Receives the usage and activity that sidecars report. */
@@ -59,6 +61,7 @@ export type HubOptions = {
   readonly tasks: SharedTasks;
   readonly approvals: ApprovalService;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
+  readonly stops: Pick<ReplicaStops, 'acceptReport'>;
   readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
   /** Undefined outside a cluster. */
@@ -110,9 +113,9 @@ export class SidecarHub implements SidecarStreamListener {
   readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
   #policies: PublishedPolicies | undefined;
-  #stops: ConnectResponse | undefined;
-  /** Streams that were full when the stops changed. */
-  readonly #behindOnStops = new WeakSet<SidecarStream>();
+  readonly #stops = new StopPush();
+  /** `Hello.stops` of the streams that are not welcome yet. */
+  readonly #reportedStops = new WeakMap<SidecarStream, string>();
   #prices: { readonly digest: string; readonly message: ConnectResponse } | undefined;
   /** The digest of the prices that each stream's sidecar has. */
   readonly #pricesSent = new WeakMap<SidecarStream, string>();
@@ -140,10 +143,9 @@ export class SidecarHub implements SidecarStreamListener {
 
   /** Sends the active stops to all sidecars. */
   setStops(list: StopList): void {
-    const isFirst = this.#stops === undefined;
-    this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
+    const isFirst = !this.#stops.isKnown;
+    this.#stops.set(list);
     if (isFirst) this.#welcomeAll();
-    else for (const stream of this.#streams()) this.#sendStops(stream);
   }
 
   /** Sends new list prices to all sidecars. */
@@ -183,7 +185,7 @@ export class SidecarHub implements SidecarStreamListener {
     for (const stream of this.#streams()) stream.end('the replica stops');
   }
 
-  greeted(stream: SidecarStream, sidecar: SidecarIdentity): void {
+  greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
     const { register } = this.#options;
     const { instance } = sidecar;
     if (register.isTaken(sidecar))
@@ -201,6 +203,7 @@ export class SidecarHub implements SidecarStreamListener {
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
+    this.#reportedStops.set(stream, stops);
     this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
@@ -253,7 +256,7 @@ export class SidecarHub implements SidecarStreamListener {
 
   drained(stream: SidecarStream): void {
     this.#labels.send(stream);
-    if (this.#behindOnStops.delete(stream)) this.#sendStops(stream);
+    this.#stops.catchUp(stream);
     this.#sendPrices(stream);
     this.#sendOwners(stream);
   }
@@ -261,6 +264,7 @@ export class SidecarHub implements SidecarStreamListener {
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
     this.#labels.remove(stream);
+    this.#stops.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
     const connected = this.#connected.get(sidecar?.instance ?? '');
@@ -339,7 +343,7 @@ export class SidecarHub implements SidecarStreamListener {
    * stopped.
    */
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
-    if (this.#policies === undefined || this.#stops === undefined) return;
+    if (this.#policies === undefined || !this.#stops.isKnown) return;
     const { lineage, revision } = this.#policies;
     stream.send(
       toResponse({
@@ -355,7 +359,7 @@ export class SidecarHub implements SidecarStreamListener {
         },
       }),
     );
-    stream.send(this.#stops);
+    this.#stops.add(stream, this.#recoverStops(stream, sidecar));
     this.#labels.add(stream, sidecar);
     this.#pricesSent.set(stream, sidecar.pricesDigest ?? '');
     this.#sendPrices(stream);
@@ -365,7 +369,7 @@ export class SidecarHub implements SidecarStreamListener {
 
   /** Skips a full stream. Each message lists all owners, so none needs to be queued. */
   #sendOwners(stream: SidecarStream): void {
-    const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
+    const isWelcome = this.#policies !== undefined && this.#stops.isKnown;
     if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
   }
 
@@ -378,11 +382,17 @@ export class SidecarHub implements SidecarStreamListener {
     stream.send(this.#prices.message);
   }
 
-  /** A full stream gets the newest stops when it drains. */
-  #sendStops(stream: SidecarStream): void {
-    if (this.#policies === undefined || this.#stops === undefined) return;
-    if (stream.isFull) this.#behindOnStops.add(stream);
-    else stream.send(this.#stops);
+  /** Resolves to the first revision of the stops that the stream may get; undefined if it may get any. */
+  #recoverStops(stream: SidecarStream, sidecar: SidecarIdentity): Promise<number> | undefined {
+    const name = `${sidecar.namespace}/${sidecar.name}`;
+    const verdict = this.#options.stops.acceptReport(this.#reportedStops.get(stream) ?? '', name);
+    this.#reportedStops.delete(stream);
+    if (verdict.kind === 'unverified' && this.#isNew(`${name} stops`))
+      this.#options.log.warn(
+        'a sidecar has stops that are not in the restored data and cannot be verified: repeat every stop that is newer than the backup',
+        { name },
+      );
+    return verdict.kind === 'recovering' ? verdict.revision : undefined;
   }
 
   #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {

@@ -56,8 +56,8 @@ export function toSharedResponse(message: ResponseMessage): ConnectResponse {
 
 /** Receives the events of a stream. */
 export interface SidecarStreamListener {
-  /** Called once, after the hello. The stream is not read again before `resume`. */
-  greeted(stream: SidecarStream, sidecar: SidecarIdentity): void;
+  /** Called once, after the hello. The stream is not read again before `resume`. `stops` is `Hello.stops`. */
+  greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
   /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
@@ -259,7 +259,7 @@ export class SidecarStream implements Worker {
     this.#sidecar = sidecar;
     clearTimeout(this.#helloTimer);
     this.#isReading = false;
-    this.#listener.greeted(this, sidecar);
+    this.#listener.greeted(this, sidecar, hello.stops);
   }
 
   /** Ends the stream, and sends the problem to the sidecar. */

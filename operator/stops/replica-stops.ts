@@ -10,48 +10,88 @@ import {
   isSameTarget,
   type StopAction,
 } from '../../core/stops/stop-action.ts';
-import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
+import { NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
 import { checkProtection } from '../../lib/admin/rights.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import type { Store } from '../store/store.ts';
+import { type RecovererOptions, StopRecoverer } from './stop-recoverer.ts';
 import { type ActionOutcome, MAX_STOPS, StopRegister } from './stop-register.ts';
+import { StopSigner } from './stop-signer.ts';
 
 const RETRY_MS = 1_000;
+
+/** What a replica makes of the list that a sidecar has when it connects. */
+export type ReportVerdict =
+  | { readonly kind: 'ignored' }
+  /** The list has a stop that may be lost, but no valid signature. */
+  | { readonly kind: 'unverified' }
+  /** The list is being merged. One below `revision` would make the sidecar drop stops. Never rejects. */
+  | { readonly kind: 'recovering'; readonly revision: Promise<number> };
 
 export class ReplicaStops {
   readonly #register: StopRegister;
   readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #signer: StopSigner;
+  readonly #recoverer: StopRecoverer;
   #stored = NO_STOPS;
+  #hasStored = false;
   #unsaved: readonly StopAction[] = [];
   /** The revision of the last list that was made here; 0 once etcd has a later one. */
   #revision = 0;
   #changed: ((list: StopList) => void) | undefined;
   #retry: NodeJS.Timeout | undefined;
 
-  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>, options: RecovererOptions) {
     this.#register = new StopRegister(store, clock);
+    this.#signer = new StopSigner(store);
+    this.#recoverer = new StopRecoverer(this.#register, options);
     this.#clock = clock;
   }
 
-  /** Like `StopRegister.watch`, for one watcher. */
+  /** Like `StopRegister.watch`, for one watcher. Lists without unsaved stops are signed. */
   watch(changed: (list: StopList) => void): () => void {
     this.#changed = changed;
+    const send = (): void => {
+      if (!this.#hasStored || !this.#signer.isReady) return;
+      if (this.#revision === 0) changed(this.#signer.sign(this.#stored));
+      else this.#publish();
+    };
+    const endSigner = this.#signer.watch(send);
     const end = this.#register.watch((list) => {
+      if (list.revision < this.#stored.revision) {
+        // etcd was emptied or rolled back while this replica ran.
+        this.#recoverer.forgetResults();
+        void this.#recoverer.recover(this.#stored, 'this replica');
+      }
       this.#stored = list;
+      this.#hasStored = true;
       // A stop that was stored with cluster-wide rights wins over an unsaved one with fewer.
       this.#unsaved = this.#unsaved.filter(
         (stop) => !isStored(stop, list) && !findProtected(list.stops, stop),
       );
       if (this.#unsaved.length === 0 && list.revision > this.#revision) this.#revision = 0;
-      if (this.#revision === 0) changed(list);
-      else this.#publish();
+      send();
     });
     return () => {
       this.#changed = undefined;
       clearTimeout(this.#retry);
+      this.#recoverer.close();
+      endSigner();
       end();
     };
+  }
+
+  /** After a restore, recovers lost stops from `text`, the list that the sidecar named `source` has. */
+  acceptReport(text: string, source: string): ReportVerdict {
+    const wallMs = this.#clock.wallMs();
+    const list = this.#signer.isRecovering(wallMs) ? parseStopList(text) : undefined;
+    if (list === undefined || list.revision === 0 || list.revision === this.#stored.revision)
+      return { kind: 'ignored' };
+    if (this.#signer.verify(list))
+      return { kind: 'recovering', revision: this.#recoverer.recover(list, source) };
+    const isComplete = activeAt(list.stops, wallMs).every((stop) => isStored(stop, this.#stored));
+    return { kind: isComplete ? 'ignored' : 'unverified' };
   }
 
   /** See `StopRegister.history`. */

@@ -1,26 +1,30 @@
-// The stops of a control plane, in etcd below /flyball/v1/stops/:
-//
-//   active                   the stops that the last action left
-//   acts/001798222092000     one action, by its revision. Written once, together with `active`.
-//
-// Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
+// Reads and changes the stops in etcd. stop-layout.ts describes the keys.
 
 import {
+  activeAt,
   applyAction,
   hasEffect,
   isSameTarget,
-  parseAction,
+  parseActions,
+  parseHistory,
   type StopAction,
   toActionData,
 } from '../../core/stops/stop-action.ts';
 import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
+import { planRecovery } from '../../core/stops/stop-recovery.ts';
 import { checkProtection } from '../../lib/admin/rights.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
-
-const ACTIVE_KEY = `${KEY_PREFIX}v1/stops/active`;
-const ACTIONS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
+import { isAsRead, type Reading, type Store } from '../store/store.ts';
+import {
+  ACTIONS_PREFIX,
+  ACTIVE_KEY,
+  isRecovering,
+  RECOVERED_PREFIX,
+  RECOVERY_PREFIX,
+  recordKey,
+  revisionOf,
+} from './stop-layout.ts';
 
 /**
  * Each call is compared with each stop, and every sidecar gets all stops. The stop of everything does not count here.
@@ -29,6 +33,12 @@ export const MAX_STOPS = 256;
 
 /** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
 export type ActionOutcome = 'done' | 'unchanged' | 'full';
+
+/** `revision`: that of the stops afterwards. `actions`: what has changed. */
+export type Recovered = { readonly revision: number; readonly actions: readonly StopAction[] };
+
+/** The actions that led to one revision. For a recovery, `lostRevision` is the revision of the list that it merged. */
+type HistoryRecord = Recovered & { readonly lostRevision?: number };
 
 export class StopRegister {
   readonly #store: Store;
@@ -44,10 +54,9 @@ export class StopRegister {
     return this.#store.watch(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
 
-  /** Every action, the oldest first. Rejects with the Problems of the store. */
+  /** Every action, in the order in which they were stored. Rejects with the Problems of the store. */
   async history(): Promise<StopAction[]> {
-    const { entries } = await this.#store.read(ACTIONS_PREFIX);
-    return entries.flatMap(({ value }) => parseAction(parseJsonMap(value)) ?? []);
+    return (await this.#records()).flatMap(({ actions }) => actions);
   }
 
   /** The stops that the last action left. Rejects with the Problems of the store. */
@@ -65,24 +74,95 @@ export class StopRegister {
       const before = toList(reading);
       const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
       checkProtection(before.stops, action);
-      if (!hasEffect(before.stops, action)) return 'unchanged';
+      const isEffective = hasEffect(before.stops, action);
+      // After a restore, a sidecar may still report the stop that this resume is meant for.
+      if (!isEffective && !isRecovering(await this.#store.read(RECOVERY_PREFIX), action.atMs))
+        return 'unchanged';
       // The revision follows the clock, so that sidecars also accept acts after etcd was restored.
       const after = {
         revision: Math.max(before.revision + 1, action.atMs),
         stops: applyAction(before.stops, action),
       };
-      if (after.stops.filter(({ target }) => !isSameTarget(target, {})).length > MAX_STOPS) return 'full';
-      const actionKey = ACTIONS_PREFIX + String(after.revision).padStart(15, '0');
-      const { kind } = await this.#store.write(
-        [isAsRead(ACTIVE_KEY, reading.entries[0])],
-        [
-          { kind: 'put', key: ACTIVE_KEY, value: formatStopList(after) },
-          { kind: 'put', key: actionKey, value: JSON.stringify(toActionData(action)) },
-        ],
-      );
-      if (kind === 'written') return 'done';
+      if (exceedsBound(action, after.stops)) return 'full';
+      if (await this.#replace(reading, after, ACTIONS_PREFIX, toActionData(action)))
+        return isEffective ? 'done' : 'unchanged';
     }
   }
+
+  /**
+   * Merges an authentic list that etcd may have lost, as `planRecovery` does. Nothing changes if etcd knows that
+   * revision, or has merged a later one. Rejects with the Problems of the store; it is safe to retry.
+   */
+  async recover(lost: StopList): Promise<Recovered> {
+    for (;;) {
+      const reading = await this.#store.read(ACTIVE_KEY);
+      const before = toList(reading);
+      const records = await this.#records();
+      if (
+        records.some(
+          ({ revision, lostRevision = 0 }) => revision === lost.revision || lostRevision >= lost.revision,
+        )
+      )
+        return { revision: records.at(-1)?.revision ?? 0, actions: [] };
+      const wallMs = Math.floor(this.#clock.wallMs());
+      // Earlier recoveries merged older lists, which this one supersedes.
+      const later = records.filter(
+        ({ revision, lostRevision }) => revision > lost.revision && lostRevision === undefined,
+      );
+      const changes = planRecovery(
+        lost,
+        later.flatMap(({ actions }) => actions),
+        before.stops,
+        wallMs,
+      );
+      const revision = Math.max(before.revision + 1, lost.revision + 1, wallMs);
+      const stops = changes.reduce(applyAction, activeAt(before.stops, wallMs));
+      const actions = changes.map((action) => ({ ...action, recoveredAtMs: wallMs }));
+      const record = { lostRevision: lost.revision, actions: actions.map(toActionData) };
+      if (await this.#replace(reading, { revision, stops }, RECOVERED_PREFIX, record))
+        return { revision, actions };
+    }
+  }
+
+  /** Writes a new list and its record. Resolves to false if the list has changed since `reading`. */
+  async #replace(reading: Reading, list: StopList, prefix: string, record: object): Promise<boolean> {
+    const { kind } = await this.#store.write(
+      [isAsRead(ACTIVE_KEY, reading.entries[0])],
+      [
+        { kind: 'put', key: ACTIVE_KEY, value: formatStopList(list) },
+        { kind: 'put', key: recordKey(prefix, list.revision), value: JSON.stringify(record) },
+      ],
+    );
+    return kind === 'written';
+  }
+
+  /** In ascending order of revision. */
+  async #records(): Promise<HistoryRecord[]> {
+    const [acts, recoveries] = await Promise.all([
+      this.#store.read(ACTIONS_PREFIX),
+      this.#store.read(RECOVERED_PREFIX),
+    ]);
+    return [
+      ...acts.entries.map(({ key, value }) => ({
+        revision: revisionOf(key),
+        actions: parseActions([parseJsonMap(value)]),
+      })),
+      ...recoveries.entries.map(({ key, value }) => {
+        const { lostRevision, actions } = parseJsonMap(value);
+        return {
+          revision: revisionOf(key),
+          lostRevision: Number(lostRevision),
+          actions: parseHistory(actions),
+        };
+      }),
+    ].sort((a, b) => a.revision - b.revision);
+  }
+}
+
+/** A recovery can leave more than MAX_STOPS. A resume, and the stop of everything, must work then too. */
+function exceedsBound(action: StopAction, after: readonly StopAction[]): boolean {
+  const isCounted = ({ kind, target }: StopAction): boolean => kind === 'stop' && !isSameTarget(target, {});
+  return isCounted(action) && after.filter(isCounted).length > MAX_STOPS;
 }
 
 /** An unreadable list gets revision 0, so no sidecar lifts a stop because of it. */

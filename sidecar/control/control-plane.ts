@@ -317,6 +317,7 @@ export class ControlPlane {
       place,
       pricesDigest: this.prices.digest,
       followsLabels: true,
+      stops: this.#stops.report,
     };
   }
 

@@ -1,5 +1,5 @@
 // The stops that the control plane sends to a sidecar. Their revision never goes back, and they persist across
-// restarts.
+// restarts. The sidecar reports them when it connects, so that a restored control plane can recover them.
 
 import { join } from 'node:path';
 import type { StopAction } from '../../core/stops/stop-action.ts';
@@ -8,16 +8,25 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
+/** A longer list is not reported, because a replica would reject the whole hello. */
+const MAX_REPORT_BYTES = 2 ** 18;
+
 export class ControlStops {
   readonly #changed: (stops: readonly StopAction[]) => void;
   /** Undefined if nothing persists across restarts. */
   readonly #file: SavedFile | undefined;
   #revision = -1;
+  #text = '';
 
   constructor(folder: string | undefined, log: Log, changed: (stops: readonly StopAction[]) => void) {
     this.#changed = changed;
     this.#file =
       folder === undefined ? undefined : new SavedFile(join(folder, 'control-stops.json'), 'stops', log);
+  }
+
+  /** The active list as it was received, for `Hello.stops`; empty if there is none. */
+  get report(): string {
+    return Buffer.byteLength(this.#text) > MAX_REPORT_BYTES ? '' : this.#text;
   }
 
   /** Applies the stops that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
@@ -41,8 +50,11 @@ export class ControlStops {
   #apply(text: string): boolean {
     const list = parseStopList(text);
     if (list === undefined) throw new Problem('INVALID', 'it is no list of stops');
-    if (list.revision <= this.#revision) return false;
+    // The same list may come again with a signature that it lacked, as during an upgrade.
+    const isResigned = list.signatures?.some((signature) => !this.#text.includes(signature)) === true;
+    if (list.revision < this.#revision || (list.revision === this.#revision && !isResigned)) return false;
     this.#revision = list.revision;
+    this.#text = text;
     this.#changed(list.stops);
     return true;
   }

@@ -2,6 +2,7 @@
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-access.ts';
@@ -30,6 +31,7 @@ export type StartOptions = {
   /** Who may connect, instead of what `settings` say. */
   readonly access?: SidecarAccess;
   readonly podLabels?: LabelSource;
+  readonly log?: Log;
   readonly settings?: Partial<ReplicaSettings & AccessSettings>;
 };
 
@@ -54,7 +56,7 @@ export class ControlWorld {
   /** Starts one more replica whose directory has these policies (YAML documents), or whose policies come from elsewhere. */
   async start(
     policies: string | PolicySource,
-    { store, access, podLabels, settings }: StartOptions = {},
+    { store, access, podLabels, log = SILENT, settings }: StartOptions = {},
   ): Promise<WorldReplica> {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
@@ -64,7 +66,7 @@ export class ControlWorld {
       store: store ?? createMemoryStore(createClock(), this.keys),
       source: typeof policies === 'string' ? directory : policies,
       podLabels,
-      log: SILENT,
+      log,
       policiesRead: () => undefined,
     });
     const get = async (path: string): Promise<unknown> =>

@@ -48,10 +48,11 @@ function describe(event: AdminEvent): PlacedEvent {
 function describeStop(action: StopAction): PlacedEvent {
   const { kind, by, untilMs, reason } = action;
   const [namespace, target] = [namespaceOfStop(action), targetInWords(withoutPeople(action.target))];
+  const origin = action.recoveredAtMs === undefined ? '' : 'recovered after etcd lost data: ';
   if (kind === 'resume')
-    return { namespace, type: 'Normal', reason: 'Resumed', message: `${by} resumed ${target}` };
+    return { namespace, type: 'Normal', reason: 'Resumed', message: `${origin}${by} resumed ${target}` };
   const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
-  const message = `${by} stopped ${target}${until}${reason && `: ${reason}`}`;
+  const message = `${origin}${by} stopped ${target}${until}${reason && `: ${reason}`}`;
   return { namespace, type: 'Warning', reason: 'Stopped', message };
 }
 

@@ -1,0 +1,53 @@
+// Merges a list of stops that etcd has lost into the stops that it has now.
+
+import {
+  activeAt,
+  applyAction,
+  findProtected,
+  isSameTarget,
+  type StopAction,
+  toActionData,
+} from './stop-action.ts';
+import type { StopList } from './stop-list.ts';
+
+/** A list shows that a stop was lifted, but not by whom. */
+const UNKNOWN_AUTHOR = 'an unknown user';
+
+/**
+ * The actions that turn `current` into the stops that would be active had `lost` never been lost. `later` are the
+ * actions since `lost.revision`, the oldest first, and they take precedence. A stop that `lost` lacks was lifted.
+ */
+export function planRecovery(
+  lost: StopList,
+  later: readonly StopAction[],
+  current: readonly StopAction[],
+  wallMs: number,
+): StopAction[] {
+  // The rights of a later action were checked against a list that lacked the lost stops.
+  const replayed = later.reduce(
+    (stops, action) => (findProtected(stops, action) ? stops : applyAction(stops, action)),
+    lost.stops,
+  );
+  const [wanted, active] = [activeAt(replayed, wallMs), activeAt(current, wallMs)];
+  const known = new Set(active.map(toText));
+  const missing = wanted.filter((stop) => !known.has(toText(stop)));
+  const resumes = active
+    .filter(({ target }) => !wanted.some((stop) => isSameTarget(stop.target, target)))
+    .map(({ target }): StopAction => {
+      // A revision is the time of the list's last action, so the stop was lifted no later than that.
+      const atMs = Math.min(lost.revision, wallMs);
+      return {
+        kind: 'resume',
+        target,
+        by: UNKNOWN_AUTHOR,
+        atMs,
+        untilMs: Number.POSITIVE_INFINITY,
+        reason: '',
+      };
+    });
+  return [...missing, ...resumes];
+}
+
+function toText(stop: StopAction): string {
+  return JSON.stringify(toActionData(stop));
+}

@@ -1,0 +1,53 @@
+// Sends the stops to sidecars. A sidecar whose own list is being recovered gets none until the stops include that list.
+
+import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
+import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
+
+/** `minRevision`: the lowest that the stream may get. `isBehind`: it has not got the current list. */
+type Receiver = { minRevision: number; isBehind: boolean };
+
+export class StopPush {
+  readonly #receivers = new Map<SidecarStream, Receiver>();
+  #current: { readonly revision: number; readonly message: ConnectResponse } | undefined;
+
+  /** False before the first `set`. */
+  get isKnown(): boolean {
+    return this.#current !== undefined;
+  }
+
+  /** Sends a new list to all streams. A full stream gets the newest list when it drains. */
+  set(list: StopList): void {
+    const message = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
+    this.#current = { revision: list.revision, message };
+    for (const [stream, receiver] of this.#receivers) {
+      receiver.isBehind = true;
+      this.catchUp(stream);
+    }
+  }
+
+  /** Sends the current list at once, or with `minRevision` the first list that has at least that revision. */
+  add(stream: SidecarStream, minRevision?: Promise<number>): void {
+    const isHeld = minRevision !== undefined;
+    const receiver = { minRevision: isHeld ? Number.POSITIVE_INFINITY : 0, isBehind: isHeld };
+    this.#receivers.set(stream, receiver);
+    if (!isHeld && this.#current !== undefined) stream.send(this.#current.message);
+    void minRevision?.then((revision) => {
+      receiver.minRevision = revision;
+      this.catchUp(stream);
+    });
+  }
+
+  remove(stream: SidecarStream): void {
+    this.#receivers.delete(stream);
+  }
+
+  /** Sends the current list if the stream lacks it, may get it, and is not full. */
+  catchUp(stream: SidecarStream): void {
+    const receiver = this.#receivers.get(stream);
+    if (receiver?.isBehind !== true || this.#current === undefined || stream.isFull) return;
+    if (this.#current.revision < receiver.minRevision) return;
+    receiver.isBehind = false;
+    stream.send(this.#current.message);
+  }
+}

@@ -1,0 +1,71 @@
+// Recovers the stops that etcd has lost, from a list that a sidecar or this replica still has: docs/adr/0027-stops.md.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import type { StopList } from '../../core/stops/stop-list.ts';
+import type { AdminListener } from '../../lib/admin/admin-event.ts';
+import type { Log } from '../../lib/runtime/log.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
+import type { StopRegister } from './stop-register.ts';
+
+const RETRY_MS = 1_000;
+
+/** The most lists whose results are cached. */
+const MAX_RESULTS = 1_000;
+
+export type RecovererOptions = AdminListener & { readonly log: Pick<Log, 'warn'> };
+
+export class StopRecoverer {
+  readonly #register: StopRegister;
+  readonly #options: RecovererOptions;
+  /** By the revision of the list, which most sidecars have in common. */
+  readonly #results = new Map<number, Promise<number>>();
+  #isClosed = false;
+
+  constructor(register: StopRegister, options: RecovererOptions) {
+    this.#register = register;
+    this.#options = options;
+  }
+
+  /**
+   * Merges an authentic list into etcd, and retries until that succeeds. `source` names who had the list, for the log.
+   * Resolves to the first revision that includes the list. If etcd is full it resolves to 0 at once, because new stops
+   * must still reach the sidecar. Never rejects.
+   */
+  recover(list: StopList, source: string): Promise<number> {
+    if (this.#results.size === MAX_RESULTS) this.forgetResults();
+    const result =
+      this.#results.get(list.revision) ??
+      new Promise<number>((resolve) => void this.#merge(list, source, resolve));
+    this.#results.set(list.revision, result);
+    return result;
+  }
+
+  /** Call when etcd has lost data, and so perhaps the results of earlier recoveries. */
+  forgetResults(): void {
+    this.#results.clear();
+  }
+
+  /** Ends all retries. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #merge(list: StopList, source: string, resolve: (revision: number) => void): Promise<void> {
+    const { log, onAdminEvent } = this.#options;
+    for (let attempt = 1; !this.#isClosed; attempt++) {
+      try {
+        const { revision, actions } = await this.#register.recover(list);
+        for (const action of actions) {
+          const fields = { command: action.kind, name: source, value: JSON.stringify(action.target) };
+          log.warn('recovered a stop or resume that etcd had lost', fields);
+          onAdminEvent?.({ kind: 'stop', action });
+        }
+        return resolve(revision);
+      } catch (error) {
+        if (attempt === 1) log.warn('failed to recover stops; retrying', { name: source, error });
+        if (toProblem(error).code === 'EXHAUSTED') resolve(0);
+        await pause(RETRY_MS, undefined, { ref: false });
+      }
+    }
+  }
+}
