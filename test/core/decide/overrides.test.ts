@@ -9,9 +9,9 @@ import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { readUse } from '../../../core/notices/budget-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type LimitsSource, toAllLimits } from '../../../core/view/limit-view.ts';
-import { createCall, createRule, withOverrides } from '../sample-rules.ts';
+import { amounts, createCall, createRule, withOverrides } from '../sample-rules.ts';
 import { BOUNDS, budgetOf, HOUR_MS } from './crashing-process.ts';
-import { tokenRequest } from './obedient-callers.ts';
+import { allowedOf, tokenRequest } from './obedient-callers.ts';
 
 const per = ['tag:team'] as const;
 const BUDGET = createRule({ unit: 'TotalTokens', per, shape: budgetOf(5) });
@@ -118,6 +118,30 @@ it.each([
   expect(new Process(rule, { saved }, HOUR_MS).use(team('a'))).toEqual([5, 5]);
   process.setClock(HOUR_MS);
   expect(process.use(team('a'))).toEqual([5, 5]);
+});
+
+it.each([
+  ['an override has expired', withOverrides(BUDGET, [team('a'), 20, 5_000])],
+  ['the limit was lowered', createRule({ unit: 'TotalTokens', per, shape: budgetOf(20) })],
+])('a denial names only real overspending as debt after %s, also after a restart', (_, higher) => {
+  const request = tokenRequest(1, 0, { call: createCall({ keys: team('a') }) });
+  const debtsAfter = (overrun: number) => {
+    const process = new Process(higher);
+    process.use(team('a'), 19);
+    const { reservation } = allowedOf(process.decider.decide(request, 0));
+    process.decider.settle(reservation, amounts({ TotalTokens: 1 + overrun }), 0);
+    process.setClock(6_000);
+    if (higher.overrides === undefined) process.edit(BUDGET);
+    const saved = process.decider.durable?.exact(1_000).records;
+    return [process, new Process(BUDGET, { saved }, 7_000)].map(({ decider }) => {
+      const decision = decider.decide(request, 1_000);
+      return decision.kind === 'deny' ? decision.denial.violations[0]?.debt : decision.kind;
+    });
+  };
+  expect([debtsAfter(0), debtsAfter(3)]).toEqual([
+    [undefined, undefined],
+    [3, 3],
+  ]);
 });
 
 it('an override applies again once a wrong clock is set back', () => {
