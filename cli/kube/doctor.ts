@@ -3,13 +3,15 @@
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
+import type { Terminal } from '../command/command.ts';
 import { NARROWING_FLAGS } from '../command/namespace-flags.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
-import { CHECKS, diagnose, runChecks } from '../doctor/checks.ts';
+import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
 import { reportFindings } from '../doctor/report.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { readInstallSnapshot } from './install-snapshot.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
+import { describeMissingRights } from './missing-rights.ts';
 import { readSnapshot } from './snapshot.ts';
 
 export const clusterDoctor = clusterCommand({
@@ -68,9 +70,28 @@ export const clusterDoctor = clusterCommand({
       );
     const kubectl = new Kubectl(settings);
     const found = beforeInstall
-      ? runChecks(BEFORE_INSTALL_CHECKS, await readInstallSnapshot(kubectl, { namespace, release }))
-      : diagnose(await readSnapshot(kubectl));
+      ? runChecks(
+          BEFORE_INSTALL_CHECKS,
+          await readInstallSnapshot(kubectl, { namespace, release }).catch(explainDenial),
+        )
+      : await examineCluster(kubectl, terminal);
     const checks = (beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length;
     return reportFindings(found, { json, checks }, terminal);
   },
 });
+
+async function examineCluster(kubectl: Kubectl, terminal: Terminal): Promise<readonly Diagnosis[]> {
+  const { cluster, skipped } = await readSnapshot(kubectl).catch(explainDenial);
+  for (const sentence of skipped) terminal.err(`warning: ${sentence}\n`);
+  return diagnose(cluster);
+}
+
+function explainDenial(error: unknown): never {
+  const rights = describeMissingRights(error);
+  if (rights === undefined) throw error;
+  throw new Problem(
+    'FORBIDDEN',
+    `permission denied: the doctor reads the whole cluster, and you may not ${rights} there. Ask a cluster administrator ` +
+      'to run it. For one namespace, run kubectl describe frlp -n NAMESPACE and kubectl flyball top -n NAMESPACE',
+  );
+}

@@ -3,6 +3,7 @@
 import { connect } from 'node:tls';
 import { getView } from '../../lib/admin/view-client.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import type { NetworkPolicy } from '../../operator/kube/pods/control-route.ts';
@@ -20,6 +21,7 @@ import type {
 } from '../doctor/resources.ts';
 import { configurationOf } from '../doctor/webhook-checks.ts';
 import type { Kubectl } from './kubectl.ts';
+import { describeMissingRights } from './missing-rights.ts';
 import { type PortForward, withPortForward } from './port-forward.ts';
 
 const TYPES = [
@@ -28,22 +30,30 @@ const TYPES = [
   'customresourcedefinitions.apiextensions.k8s.io',
 ];
 
-/** If the user may not read these types, the other checks still run. */
-const OPTIONAL_TYPES = ['resourcequotas', 'limitranges'];
+const QUOTA_TYPES = ['resourcequotas', 'limitranges'];
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 
 const GROUP = '.flyball.dev';
 
-/** Rejects with the Problems of kubectl. The user must be allowed to read all types except OPTIONAL_TYPES. */
-export async function readSnapshot(kubectl: Kubectl): Promise<ClusterSnapshot> {
-  const [required, optional, leases] = await Promise.all([
+/** `skipped`: one sentence for each group of checks that lacks its input. */
+export type SnapshotReading = { readonly cluster: ClusterSnapshot; readonly skipped: readonly string[] };
+
+/** Rejects with the Problems of kubectl if TYPES or the policies cannot be read. Everything else is optional. */
+export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
+  const skipped = new Set<string>();
+  const skip = (checks: string, error: unknown): readonly never[] => {
+    const rights = describeMissingRights(error);
+    const cause = rights === undefined ? toProblem(error).message : `you may not ${rights}`;
+    skipped.add(`skipped the checks of ${checks}: ${cause}`);
+    return [];
+  };
+  const [required, quotas, nodeLeases] = await Promise.all([
     kubectl.list<Resource & LabelledResource>(TYPES),
-    kubectl.list<Resource & LabelledResource>(OPTIONAL_TYPES).catch(() => []),
-    // Only the raw response has `managedFields`, with the API server's times.
-    kubectl.run('get', '--raw', LEASES),
+    kubectl.list<Resource & LabelledResource>(QUOTA_TYPES).catch((error) => skip('quotas', error)),
+    readNodeLeases(kubectl).catch((error) => skip("the nodes' clocks", error)),
   ]);
-  const found = [...required, ...optional];
+  const found = [...required, ...quotas];
   // The cast is safe: the API server sets `kind`.
   const ofKind = <Item>(kind: string) =>
     found.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
@@ -61,20 +71,34 @@ export async function readSnapshot(kubectl: Kubectl): Promise<ClusterSnapshot> {
     networkPolicies: ofKind<NetworkPolicy>('NetworkPolicy'),
     resourceQuotas: ofKind<ResourceQuota>('ResourceQuota'),
     limitRanges: ofKind<LimitRange>('LimitRange'),
-    nodeLeases: (JSON.parse(leases) as { readonly items: readonly NodeLease[] }).items,
+    nodeLeases,
     definitions,
     policies:
       definitions.length === 0
         ? []
         : await kubectl.list<Resource>(definitions.map(({ metadata }) => metadata.name)),
   };
-  return { ...cluster, replicas: await fetchReplicas(kubectl, cluster) };
+  const replicas = await fetchReplicas(kubectl, cluster, (error) => {
+    // Other checks explain why an operator is down.
+    if (describeMissingRights(error) !== undefined) skip('etcd, certificates and connected sidecars', error);
+  });
+  return { cluster: { ...cluster, replicas }, skipped: [...skipped] };
+}
+
+async function readNodeLeases(kubectl: Kubectl): Promise<readonly NodeLease[]> {
+  // Only the raw response has `managedFields`, with the API server's times.
+  const text = await kubectl.run('get', '--raw', LEASES);
+  return (JSON.parse(text) as { readonly items: readonly NodeLease[] }).items;
 }
 
 type Readable = Omit<ClusterSnapshot, 'replicas'>;
 
-/** Queries each operator. Those that cannot be reached are omitted. */
-async function fetchReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonly ReplicaReport[]> {
+/** Queries each operator. Those that cannot be reached are omitted, and `onError` is called. */
+async function fetchReplicas(
+  kubectl: Kubectl,
+  cluster: Readable,
+  onError: (error: unknown) => void,
+): Promise<readonly ReplicaReport[]> {
   const pending = operatorsOf(cluster).flatMap((operator) => {
     const { webhooks = [] } = configurationOf(cluster, operator) ?? {};
     const trusts = webhooks.map(({ clientConfig: { caBundle = '', service } }) => ({
@@ -96,6 +120,7 @@ async function fetchReplicas(kubectl: Kubectl, cluster: Readable): Promise<reado
     });
   });
   const answers = await Promise.allSettled(pending);
+  for (const answer of answers) if (answer.status === 'rejected') onError(answer.reason);
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
 }
 

@@ -153,6 +153,30 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     });
   });
 
+  it('tells an admin of one namespace what they may not read, and skips the checks that need optional rights', async () => {
+    const doctor = `kubectl flyball doctor --kubeconfig ${home.pathOf('bob')} 2>&1 || echo "exit $?"`;
+    await shell(`cp "$KUBECONFIG" ${home.pathOf('bob')}
+      kubectl config set users.admin.act-as bob --kubeconfig ${home.pathOf('bob')}
+      kubectl create role all -n default --verb='*' --resource='*.*'
+      kubectl create rolebinding bob -n default --role=all --user=bob`);
+    const denied = await shell(doctor);
+    expect(denied).toMatch(
+      /permission denied: .* may not list namespaces, pods, .* kubectl flyball top -n NAMESPACE/,
+    );
+    expect(denied).not.toMatch(/Forbidden|lease/);
+    expect(denied).toContain('exit 125');
+
+    const types =
+      'namespaces,pods,deployments,statefulsets,endpointslices,networkpolicies,mutatingwebhookconfigurations,crd';
+    await shell(`kubectl create clusterrole reader --verb=list --resource=${types}
+      kubectl create clusterrolebinding reader --clusterrole=reader --user=bob`);
+    await expect.poll(() => shell(doctor), { timeout: 60_000 }).toContain('error not-installed');
+    const partial = await shell(doctor);
+    expect(partial).toContain("skipped the checks of the nodes' clocks: you may not list leases");
+    expect(partial).toContain('skipped the checks of quotas: you may not list resourcequotas, limitranges');
+    expect(partial).not.toContain('Forbidden');
+  });
+
   it('names a LimitRange that denies its pods, and is content with Pod Security restricted', async () => {
     await shell(
       'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
