@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { APP_START, createAppLayer } from './image/app-layer.ts';
+import { readFlyballLabels } from './image/labels.ts';
 import { createNodeLayer } from './image/node-layer.ts';
 import { writeImage } from './image/oci-image.ts';
 import { IMAGE } from './release/version.ts';
@@ -14,7 +15,7 @@ try {
   const [node, app] = [join(folder, 'node'), join(folder, 'app')];
   createNodeLayer(node);
   await createAppLayer(app);
-  await writeImage({ name, layers: [node, app], ...APP_START }, file);
+  await writeImage({ name, layers: [node, app], labels: readFlyballLabels(), ...APP_START }, file);
   console.log(`${name}: ${Math.round(statSync(file).size / 2 ** 20)} MiB in ${file}`);
 } finally {
   rmSync(folder, { recursive: true });

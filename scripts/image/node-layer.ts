@@ -2,7 +2,7 @@
 
 import { chmodSync, cpSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findSystemLibraries, type SystemLibrary } from './system-libraries.ts';
+import { describeSources, findSystemLibraries, type SystemLibrary } from './system-libraries.ts';
 
 /** The files of Node for one platform. */
 export type NodeFiles = { readonly program: string; readonly license: string };
@@ -26,6 +26,7 @@ export function createNodeLayer(
       copy(owner.copyrightFile, `usr/share/doc/${owner.name}/copyright`);
   }
   for (const file of COMMON_LICENSES.filter(existsSync)) copy(file, file);
+  writeFileSync(join(directory, 'usr/share/doc/sources.txt'), describeSources(libraries));
   mkdirSync(join(directory, 'etc'), { recursive: true });
   mkdirSync(join(directory, 'tmp'), { recursive: true });
   // Set the mode afterwards, because the builder's umask would apply to mkdir.

@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Labels } from './labels.ts';
 import { writeTar } from './tar.ts';
 
 export type Image = {
@@ -24,6 +25,8 @@ export type Image = {
   readonly command: readonly string[];
   /** UID:GID. */
   readonly user: string;
+  /** Also written as annotations, where registries look for them. */
+  readonly labels?: Labels;
 };
 
 /** An image whose layers differ by architecture, such as `amd64`. */
@@ -50,7 +53,7 @@ export function writeMultiArchImage(image: MultiArchImage, file: string): Promis
     for (const [architecture, layers] of image.layers)
       manifests.push(await addManifest(blobs, { ...image, layers }, architecture, true));
     const mediaType = `${OCI}.index.v1+json`;
-    return addJson(blobs, mediaType, { schemaVersion: 2, mediaType, manifests });
+    return addJson(blobs, mediaType, { schemaVersion: 2, mediaType, manifests, annotations: image.labels });
   });
 }
 
@@ -85,7 +88,7 @@ async function writeLayout(
 
 async function addManifest(
   blobs: string,
-  { layers: directories, command, user }: Image,
+  { layers: directories, command, user, labels }: Image,
   architecture: string,
   isCompressed: boolean,
 ): Promise<Descriptor & { readonly platform: object }> {
@@ -104,10 +107,13 @@ async function addManifest(
     created: '1970-01-01T00:00:00Z',
     ...platform,
     rootfs: { type: 'layers', diff_ids: diffIds },
-    config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'] },
+    config: { Entrypoint: command, User: user, Env: ['PATH=/usr/local/bin:/usr/bin:/bin'], Labels: labels },
   });
   const mediaType = `${OCI}.manifest.v1+json`;
-  return { ...addJson(blobs, mediaType, { schemaVersion: 2, mediaType, config, layers }), platform };
+  return {
+    ...addJson(blobs, mediaType, { schemaVersion: 2, mediaType, config, layers, annotations: labels }),
+    platform,
+  };
 }
 
 async function addCompressed(blobs: string, file: string): Promise<Descriptor> {

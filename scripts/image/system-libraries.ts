@@ -14,7 +14,11 @@ const LICENSES = [
 ] as const;
 
 type Release = { readonly name: string; readonly version: string };
-type DebianPackage = Release & { readonly arch: string; readonly source: string };
+type DebianPackage = Release & {
+  readonly arch: string;
+  readonly source: string;
+  readonly sourceVersion: string;
+};
 
 export type SystemLibrary = {
   /** Where Node loads it from. */
@@ -26,14 +30,27 @@ export type SystemLibrary = {
 };
 
 /** For the `--show` of dpkg-query and dpkg-deb. */
-export const SHOW_FORMAT = `--showformat=${['Package', 'Version', 'Architecture', 'source:Package']
+export const SHOW_FORMAT = `--showformat=${[
+  'Package',
+  'Version',
+  'Architecture',
+  'source:Package',
+  'source:Version',
+]
   .map((field) => `\${${field}}`)
   .join(' ')}`;
 
 /** The owner of a library, from what `SHOW_FORMAT` prints. The package's files are below `root`. */
 export function toOwner(shown: string, root: string): NonNullable<SystemLibrary['owner']> {
-  const [name = '', version = '', arch = '', source = ''] = shown.split(' ');
-  return { name, version, arch, source, copyrightFile: join(root, 'usr/share/doc', name, 'copyright') };
+  const [name = '', version = '', arch = '', source = '', sourceVersion = ''] = shown.split(' ');
+  return {
+    name,
+    version,
+    arch,
+    source,
+    sourceVersion,
+    copyrightFile: join(root, 'usr/share/doc', name, 'copyright'),
+  };
 }
 
 /** The libraries of the Node that runs this script. */
@@ -70,6 +87,20 @@ export function describeSystemLibraries(files: readonly SystemLibrary[]): Compon
     };
   });
   return system === undefined ? libraries : [...libraries, { type: 'operating-system', ...system }];
+}
+
+/** Says where to get the source code of these libraries, as their licences require. */
+export function describeSources(files: readonly SystemLibrary[]): string {
+  const lines = files.map(({ path, owner }) => {
+    if (owner === undefined) return `${path}: from the system that built this image`;
+    const { source, sourceVersion } = owner;
+    const system = readSystem().name;
+    const url = `https://snapshot.debian.org/package/${source}/${encodeURIComponent(sourceVersion)}/`;
+    return `${path}: ${system} source package ${source} ${sourceVersion}${system === 'debian' ? `, ${url}` : ''}`;
+  });
+  const head =
+    'These libraries are unmodified and dynamically linked, and are under the LGPL or the GPL. Their source code:';
+  return [head, '', ...lines, ''].join('\n');
 }
 
 function toDebianNames(

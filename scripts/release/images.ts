@@ -6,6 +6,7 @@ import { COMPILED_FOLDER } from '../../cli/launcher/bundle-loader.ts';
 import { MAIN } from '../bundle/program-bundle.ts';
 import { SBOM_FILE } from '../bundle/sbom.ts';
 import { APP_START, createAppLayer } from '../image/app-layer.ts';
+import { ETCD_LABELS, readFlyballLabels } from '../image/labels.ts';
 import { createNodeLayer } from '../image/node-layer.ts';
 import { OWN_ARCHITECTURE, writeMultiArchImage } from '../image/oci-image.ts';
 import { fetchDebianLibraries } from './debian-libraries.ts';
@@ -29,7 +30,8 @@ export async function writeFlyballImage({ registry, out, work }: ReleaseBuild): 
     layers.set(arch, [node, app]);
   }
   const artifact = { file: `${stem}.tar`, reference: `${registry}/flyball:${VERSION}` };
-  await writeMultiArchImage({ name: artifact.reference, layers, ...APP_START }, join(out, artifact.file));
+  const image = { name: artifact.reference, layers, labels: readFlyballLabels(), ...APP_START };
+  await writeMultiArchImage(image, join(out, artifact.file));
   return artifact;
 }
 
@@ -43,7 +45,13 @@ export async function writeEtcdImage({ registry, out, work }: ReleaseBuild): Pro
     layers.set(arch, [layer]);
   }
   const artifact = { file: `${stem}.tar`, reference: `${registry}/etcd:${ETCD_VERSION}` };
-  const image = { name: artifact.reference, layers, command: [ETCD_PROGRAM], user: APP_START.user };
+  const image = {
+    name: artifact.reference,
+    layers,
+    command: [ETCD_PROGRAM],
+    user: APP_START.user,
+    labels: ETCD_LABELS,
+  };
   await writeMultiArchImage(image, join(out, artifact.file));
   return artifact;
 }

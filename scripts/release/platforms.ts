@@ -1,7 +1,8 @@
 // The platforms of a release, and Node for each of them.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeFiles } from '../image/node-layer.ts';
 
@@ -19,7 +20,14 @@ const NODE_PACKAGES = {
 
 const CACHE = join(import.meta.dirname, '../../.cache/node');
 
-/** The version of Node that runs this script, for another platform. It is downloaded once. */
+/** The SHA-256 of `bin/node` in each of those packages. A third party publishes them, so none is trusted unchecked. */
+const CHECKSUMS = join(import.meta.dirname, '../../bin/node.sha256');
+
+/**
+ * The version of Node that runs this script, for another platform. It is downloaded once.
+ *
+ * @throws Error if the program does not have the recorded checksum
+ */
 export function fetchNode({ os, arch }: Platform): NodeFiles {
   const name = `${NODE_PACKAGES[os][arch]}@${process.versions.node}`;
   const folder = join(CACHE, name);
@@ -35,5 +43,16 @@ export function fetchNode({ os, arch }: Platform): NodeFiles {
       rmSync(work, { recursive: true });
     }
   }
-  return { program: join(folder, 'bin/node'), license: join(folder, 'LICENSE') };
+  const program = join(folder, 'bin/node');
+  verifyNode(name, program);
+  return { program, license: join(folder, 'LICENSE') };
+}
+
+/** Throws unless the file has the checksum that is recorded for the package `name`, given as NAME@VERSION. */
+export function verifyNode(name: string, program: string): void {
+  const line = `${hash('sha256', readFileSync(program))}  ${name}`;
+  if (!readFileSync(CHECKSUMS, 'utf8').split('\n').includes(line))
+    throw new Error(
+      `the checksum of ${program} is not in bin/node.sha256: if it is that of the build on nodejs.org, add the line "${line}"`,
+    );
 }

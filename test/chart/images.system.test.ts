@@ -5,9 +5,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
+import { parse as parseYaml } from 'yaml';
 import { INSTALL } from '../../cli/doctor/components.ts';
 import { scriptOf } from '../../e2e/manual.ts';
 import { APP_START } from '../../scripts/image/app-layer.ts';
+import { ETCD_LABELS, readFlyballLabels } from '../../scripts/image/labels.ts';
 import { writeMultiArchImage } from '../../scripts/image/oci-image.ts';
 import { writeChart } from '../../scripts/release/chart.ts';
 import { writeIndex } from '../../scripts/release/release-build.ts';
@@ -19,6 +21,8 @@ import { folderOf } from '../temporary-folder.ts';
 import { find, parse, render } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+const GITHUB = { GITHUB_SERVER_URL: 'https://github.com', GITHUB_REPOSITORY: 'example/flyball' };
 
 /** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo and helm take it without TLS. */
 async function startRegistry() {
@@ -57,11 +61,21 @@ async function buildRelease(registry: string, commands = { flyball: 'flyball', e
   const build = { registry, out: folderOf().path, work: folderOf().path };
   const layers = new Map(['amd64', 'arm64'].map((arch) => [arch, [folderOf({ arch }).path]]));
   const images = [
-    { file: 'flyball-image.tar', reference: `${registry}/flyball:${VERSION}`, command: [commands.flyball] },
-    { file: 'etcd-image.tar', reference: `${registry}/etcd:${ETCD_VERSION}`, command: [commands.etcd] },
+    {
+      file: 'flyball-image.tar',
+      reference: `${registry}/flyball:${VERSION}`,
+      command: [commands.flyball],
+      labels: readFlyballLabels(GITHUB),
+    },
+    {
+      file: 'etcd-image.tar',
+      reference: `${registry}/etcd:${ETCD_VERSION}`,
+      command: [commands.etcd],
+      labels: ETCD_LABELS,
+    },
   ];
-  for (const { file, reference, command } of images)
-    await writeMultiArchImage({ name: reference, layers, command, user: '1:1' }, `${build.out}/${file}`);
+  for (const { file, reference, ...image } of images)
+    await writeMultiArchImage({ name: reference, layers, ...image, user: '1:1' }, `${build.out}/${file}`);
   await writeIndex(build.out, [...images, writeChart(build)]);
   return { out: build.out, publish: `scripts/publish-release ${build.out}` };
 }
@@ -91,6 +105,13 @@ it('`make image` builds the image that the chart names, with the licences of wha
   expect(read('app/dist/bundle/licenses.txt')).toMatch(/Pydantic Services[\s\S]+Berri AI/);
   expect(read('usr/share/doc/node/LICENSE')).toContain('Copyright Node.js contributors');
   expect(read('usr/share/doc/libc6/copyright')).toContain('Free Software Foundation');
+  expect(read('usr/share/doc/sources.txt')).toMatch(/libc\.so\.6: \w+ source package glibc \d/);
+  const { stdout: described } = await run('skopeo', ['inspect', `oci-archive:${ROOT}flyball.tar`]);
+  expect(JSON.parse(described).Labels).toMatchObject({
+    'org.opencontainers.image.version': VERSION,
+    'org.opencontainers.image.licenses': 'Apache-2.0',
+    'org.opencontainers.image.revision': expect.stringMatching(/^[\da-f]{40}/),
+  });
 });
 
 it('a published chart pulls the images of its release, and the manual mirrors them for both processors', async () => {
@@ -109,7 +130,13 @@ it('a published chart pulls the images of its release, and the manual mirrors th
   const indexOf = (image: string): Promise<string> => shell(`skopeo inspect --raw docker://${image}`);
   expect(await Promise.all(mirrored.map(indexOf))).toEqual(await Promise.all(published.map(indexOf)));
   const config = await shell(`skopeo --override-arch arm64 inspect --config docker://${mirrored[1]}`);
-  expect(JSON.parse(config)).toMatchObject({ architecture: 'arm64', config: { Entrypoint: ['etcd'] } });
+  expect(JSON.parse(config)).toMatchObject({
+    architecture: 'arm64',
+    config: { Entrypoint: ['etcd'], Labels: ETCD_LABELS },
+  });
+  expect(JSON.parse(await indexOf(mirrored[0] ?? '')).annotations).toMatchObject({
+    'org.opencontainers.image.source': 'https://github.com/example/flyball',
+  });
 });
 
 it('publishing can be repeated, but moves no tag and pushes no changed file', async () => {
@@ -132,4 +159,48 @@ it('publishing can be repeated, but moves no tag and pushes no changed file', as
   writeFileSync(`${out}/etcd-image.tar`, 'changed');
   await expect(shell(publish)).rejects.toThrow('the files have changed since they were built');
   await expect(shell('scripts/publish-release /nowhere')).rejects.toThrow('has no release: run make release');
+});
+
+/**
+ * Puts a cosign into $HOME that uses a local CA instead of Sigstore's services. It signs with a certificate like the one
+ * that Fulcio gives a workflow: https://github.com/sigstore/fulcio/blob/main/docs/oid-info.md
+ */
+const LOCAL_SIGSTORE = `cosign=$(scripts/cosign); cd "$HOME"
+  new() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 1 "$@"; }
+  new -subj /CN=ca -keyout ca.key -out ca.crt -addext keyUsage=keyCertSign
+  new -subj /O=workflow -keyout workflow.pem -out workflow.crt -CA ca.crt -CAkey ca.key \\
+    -addext basicConstraints=CA:FALSE -addext keyUsage=digitalSignature -addext extendedKeyUsage=codeSigning \\
+    -addext subjectAltName=URI:https://github.com/example/flyball/.github/workflows/release.yml@refs/tags/v${VERSION} \\
+    -addext 1.3.6.1.4.1.57264.1.8=ASN1:UTF8String:https://token.actions.githubusercontent.com
+  COSIGN_PASSWORD= "$cosign" import-key-pair --key workflow.pem --output-key-prefix workflow
+  "$cosign" trusted-root create --fulcio url=http://127.0.0.1,certificate-chain=ca.crt --out root.json
+  cat >cosign <<END
+#!/bin/sh
+case \\$1 in
+  sign*) COSIGN_PASSWORD= exec "$cosign" "\\$@" --key ~/workflow.key --certificate ~/workflow.crt \\
+    --certificate-chain ~/ca.crt --use-signing-config=false --tlog-upload=false ;;
+  *) exec "$cosign" "\\$@" --trusted-root ~/root.json --insecure-ignore-tlog --insecure-ignore-sct ;;
+esac
+END
+  chmod +x cosign`;
+
+it('the manual verifies what the workflow signs, and rejects another signer or a changed file', {
+  timeout: 300_000,
+}, async () => {
+  const { address, shell } = await startRegistry();
+  const { out, publish } = await buildRelease(address);
+  await shell(LOCAL_SIGSTORE);
+  const { jobs } = parseYaml(readFileSync(`${ROOT}.github/workflows/release.yml`, 'utf8'));
+  const sign = jobs.publish.steps.find(({ name = '' }) => name.startsWith('Sign')).run;
+  await shell(`RUNNER_TEMP=$HOME; ${publish} >"$HOME/digests"; cd ${out}\n${sign}`);
+  const verify = (REPOSITORY: string): Promise<string> => {
+    const placeholders = { REPOSITORY, REGISTRY: address, VERSION, ETCD_TAG: ETCD_VERSION };
+    return shell(`cd ${out}\n${scriptOf('docs/kubernetes/production.md#verify-a-release', placeholders)}`);
+  };
+  const printed = await verify('example/flyball');
+  for (const digest of (await shell('cat "$HOME/digests"')).match(/sha256:\w+/g) ?? ['a digest'])
+    expect(printed).toContain(digest);
+  await expect(verify('stranger/flyball')).rejects.toThrow(/identit/i);
+  writeFileSync(`${out}/etcd-image.tar`, 'changed');
+  await expect(verify('example/flyball')).rejects.toThrow('did NOT match');
 });
