@@ -8,6 +8,7 @@ import {
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../operator/inject/namespace-bounds.ts';
+import { readUidRange } from '../../operator/inject/sidecar-uid.ts';
 import type { LabelledResource } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject/inject.ts';
 import { clusterCommand } from './cluster-command.ts';
@@ -35,18 +36,19 @@ export const clusterInject = clusterCommand({
     const kubectl = new Kubectl(settings);
     const [installation, namespaces, bounds, current] = await Promise.all([
       findInstallation(kubectl),
-      kubectl.list<LabelledResource>(['namespaces']),
+      kubectl.list<LabelledResource & { readonly metadata: { readonly annotations?: LabelSet } }>([
+        'namespaces',
+      ]),
       readBounds(kubectl),
       settings.namespace ?? kubectl.currentNamespace(),
     ]);
-    const labels = new Map<string, LabelSet>(
-      namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]),
-    );
+    const byName = new Map(namespaces.map(({ metadata }) => [metadata.name, metadata]));
     return injectFile(file, terminal, {
       settings: injectionOf(installation),
       placeOf: (namespace = current) => ({
         namespace,
-        namespaceLabels: labels.get(namespace) ?? {},
+        namespaceLabels: byName.get(namespace)?.labels ?? {},
+        uidRange: readUidRange(byName.get(namespace)?.annotations),
         bounds: boundsIn(namespace, bounds),
       }),
     });

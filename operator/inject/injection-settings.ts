@@ -32,7 +32,7 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_UID',
     parser: count(1, 2 ** 31 - 1),
     default: '15580',
-    doc: 'User id of injected sidecars. No container of an agent should have it.',
+    doc: 'User id of injected sidecars. No container of an agent should have it. On OpenShift the id is from the range of the namespace.',
   },
   cpu: {
     flag: '--sidecar-cpu',

@@ -29,6 +29,7 @@ import { takeCas } from './private-cas.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
+import { chooseSidecarUid, type UidRange } from './sidecar-uid.ts';
 
 /** The pod annotation that lists which calls bypass the sidecar, and why. The status of policies reports it. */
 export const UNGOVERNED = 'flyball.dev/ungoverned';
@@ -42,6 +43,8 @@ export type InjectionPlace = {
   readonly namespaceLabels: LabelSet;
   /** Undefined if there is no cluster to read them from. */
   readonly bounds?: NamespaceBounds | undefined;
+  /** Set only on OpenShift. */
+  readonly uidRange?: UidRange | undefined;
 };
 
 /** The result for one pod. Each warning is one sentence for the user who creates the pod. */
@@ -188,7 +191,8 @@ function inject(
   if (resources.kind === 'no-room')
     return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };
   const volumes = sidecarVolumes((spec.volumes ?? []).map(({ name }) => name));
-  const sidecar = sidecarContainer(settings, volumes, [
+  const uid = chooseSidecarUid(spec, place.uidRange, settings.uid);
+  const sidecar = sidecarContainer({ ...settings, uid }, volumes, [
     ...podVariables(pod, place, names),
     ...webhookVariables(podKeys.values.taskWebhooks),
     ...settingVariables(pod),

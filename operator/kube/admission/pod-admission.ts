@@ -8,6 +8,7 @@ import { type Injection, injectSidecar } from '../../inject/injection.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
 import type { NamespaceBounds } from '../../inject/namespace-bounds.ts';
 import type { Pod } from '../../inject/pod.ts';
+import type { UidRange } from '../../inject/sidecar-uid.ts';
 import type { EventObject, Events } from '../api/events.ts';
 import type { Resource } from '../api/resource.ts';
 import type { TrustBundles } from '../certificates/trust-bundles.ts';
@@ -24,6 +25,8 @@ export type PodAdmissionOptions = {
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
   /** The resource constraints of a namespace, as far as they are known now. */
   boundsOf?(namespace: string): NamespaceBounds;
+  /** The user ids that OpenShift has assigned to a namespace, as far as they are known now. */
+  uidRangeOf?(namespace: string): UidRange | undefined;
   /** The labels of a namespace. */
   labelsOf(namespace: string): Promise<LabelSet>;
 };
@@ -40,7 +43,8 @@ export class PodAdmission {
     const { settings, bundles, clock, log, metrics, labelsOf } = this.#options;
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
     const bounds = this.#options.boundsOf?.(namespace);
-    const injection = injectSidecar(object as unknown as Pod, { ...place, bounds }, settings);
+    const uidRange = this.#options.uidRangeOf?.(namespace);
+    const injection = injectSidecar(object as unknown as Pod, { ...place, bounds, uidRange }, settings);
     if (dryRun !== true) {
       // Do not wait for the CA bundle. The sidecar can wait, but on a timeout the API server would create the pod
       // without one.

@@ -1,0 +1,37 @@
+// The user id of an injected sidecar. OpenShift allows only the ids of a range that it assigns to each namespace.
+
+import type { LabelSet } from '../../core/policy/value/selector.ts';
+import type { PodSpec } from './pod.ts';
+
+/** `FIRST/COUNT` or `FIRST-LAST`. The chart's enforcement policy names it too. */
+const RANGE_ANNOTATION = 'openshift.io/sa.scc.uid-range';
+
+const MAX_UID = 2 ** 31 - 1;
+
+/** A pod with its own user namespace has no higher ids. */
+const MAX_MAPPED_UID = 65_535;
+
+/** The user ids that pods of a namespace may have, both inclusive. */
+export type UidRange = { readonly first: number; readonly last: number };
+
+/** The range in the annotations of a namespace. Undefined if they have none, or one that OpenShift would reject too. */
+export function readUidRange(annotations: LabelSet | undefined): UidRange | undefined {
+  const [, start, separator, end] = /^(\d+)([/-])(\d+)$/.exec(annotations?.[RANGE_ANNOTATION] ?? '') ?? [];
+  const first = Number(start);
+  const last = separator === '/' ? first + Number(end) - 1 : Number(end);
+  return first <= last && last > 0 && last <= MAX_UID ? { first, last } : undefined;
+}
+
+/**
+ * The last id but one of the range, or `configured` if there is no usable range. OpenShift gives the first id to the
+ * agent's containers. Istio gives the last one to its proxy, and does not intercept the traffic of that id.
+ */
+export function chooseSidecarUid(
+  { hostUsers }: Pick<PodSpec, 'hostUsers'>,
+  range: UidRange | undefined,
+  configured: number,
+): number {
+  if (range === undefined) return configured;
+  const uid = range.last - 1 > range.first ? range.last - 1 : range.last;
+  return hostUsers === false && uid > MAX_MAPPED_UID ? configured : uid;
+}
