@@ -16,7 +16,7 @@ import { createEtcdStore } from '../store/etcd-store.ts';
 import type { Store } from '../store/store.ts';
 import { recordAdminEvent } from './admin/admin-events.ts';
 import { AdminRequests } from './admin/admin-requests.ts';
-import { serveWebhooks, type WebhookParts } from './admission/webhooks.ts';
+import { serveWebhooks, WEBHOOKS_STOP_MS, type WebhookParts } from './admission/webhooks.ts';
 import type { ApiAddress } from './api/api-address.ts';
 import { ApiClient } from './api/api-client.ts';
 import { Events } from './api/events.ts';
@@ -71,7 +71,7 @@ export async function startOperator(
 ): Promise<Pick<RunningReplica, 'address' | 'close'>> {
   const lifecycle = createLifecycle(createClock());
   const close = async (): Promise<void> => {
-    for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + CLOSE_GRACE_MS))
+    for (const { name, error } of await lifecycle.stop(WEBHOOKS_STOP_MS + LEAVE_GRACE_MS + CLOSE_GRACE_MS))
       parts.log.error('stop failed', { name, error });
   };
   try {
@@ -95,13 +95,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const { address, etcdCertificates } = await toOwnEtcd(parts.etcd, settings, foundation);
   const certificates = await openCertificates(settings, foundation);
   const store = await openStore(address, settings, foundation);
-  const deletions = new Deletions(store);
-  const policies = new ClusterPolicies(client, deletions, log, () => certificates.secrets);
-  const watch = new ClusterWatch(client, log);
-  // Once the replica has started, it closes the store and the policies itself.
-  lifecycle.onStop('store', () => store.close(), CLOSE_GRACE_MS);
-  lifecycle.onStop('cluster policies', () => policies.close(), 0);
-  lifecycle.onStop('cluster watch', () => watch.close(), 0);
+  const { deletions, policies, watch } = openWatches(store, certificates, foundation);
   const owner = await readOwner(client, settings.service);
   const access = new PodAccess(certificates, new PodIdentities(client), clock);
   const events = new Events(client, clock, log);
@@ -110,7 +104,8 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const warnings = new PolicyWarnings(watch, clock);
   // The webhooks start first: a replica must not become ready before it serves them.
   const known = { certificates, owner, access, watch, policies, warnings, deletions, events, metrics };
-  await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates, adminRequests });
+  const webhookParts = { ...parts, ...foundation, ...known, etcdCertificates, adminRequests };
+  const stopWebhooks = await serveWebhooks(webhookParts);
   const page = toPage(settings, { ...foundation, store, certificates, watch });
   await endStartProbes();
   const replica = await startReplica(
@@ -138,6 +133,8 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
   startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
+  // The webhooks also stop first, because their handlers need the replica, its store and the watches.
+  lifecycle.onStop('webhooks', stopWebhooks, WEBHOOKS_STOP_MS);
   return replica.address;
 }
 
@@ -149,6 +146,21 @@ async function openMetrics(
   const metrics = createInstruments(OPERATOR_METRICS, telemetry);
   await exportOwnMetrics(parts, telemetry, foundation);
   return { telemetry, metrics };
+}
+
+function openWatches(
+  store: Store,
+  certificates: Certificates,
+  { client, log, lifecycle }: Foundation,
+): Pick<WebhookParts, 'deletions' | 'policies' | 'watch'> {
+  const deletions = new Deletions(store);
+  const policies = new ClusterPolicies(client, deletions, log, () => certificates.secrets);
+  const watch = new ClusterWatch(client, log);
+  // Once the replica has started, it closes the store and the policies itself.
+  lifecycle.onStop('store', () => store.close(), CLOSE_GRACE_MS);
+  lifecycle.onStop('cluster policies', () => policies.close(), 0);
+  lifecycle.onStop('cluster watch', () => watch.close(), 0);
+  return { deletions, policies, watch };
 }
 
 function toPage(

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Readable } from 'node:stream';
+import { setImmediate as afterPendingIo, setTimeout as pause } from 'node:timers/promises';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -64,6 +65,9 @@ export class AdmissionServer {
   readonly #options: AdmissionServerOptions;
   readonly #server: Server;
   readonly #memory = new RequestMemory();
+  #isDraining = false;
+  /** When the last connection or request arrived; undefined if none has. */
+  #lastArrivalMs: number | undefined;
 
   constructor(options: AdmissionServerOptions) {
     this.#options = options;
@@ -79,6 +83,10 @@ export class AdmissionServer {
       },
       (request, response) => void this.#serve(request, response),
     );
+    for (const event of ['connection', 'request'])
+      this.#server.on(event, () => {
+        this.#lastArrivalMs = options.clock.nowMs();
+      });
   }
 
   /** Resolves to the port in use. Rejects with the system's error. */
@@ -89,6 +97,24 @@ export class AdmissionServer {
   /** Switches to a new certificate. */
   renew(certificate: KeyPair): void {
     this.#server.setSecureContext(certificate);
+  }
+
+  /**
+   * Call before `close`. The API server keeps using its connections after a replica has left the Service, and does not
+   * retry a request that meets a closing one. So this keeps serving, and closes each connection with a response. Resolves
+   * once nothing has arrived for `quietMs`, or after `maxMs`. A server that was never called resolves at once.
+   */
+  async drain({ quietMs, maxMs }: { readonly quietMs: number; readonly maxMs: number }): Promise<void> {
+    const { clock } = this.#options;
+    this.#isDraining = true;
+    const startMs = clock.nowMs();
+    while (this.#lastArrivalMs !== undefined) {
+      const endMs = Math.min(Math.max(startMs, this.#lastArrivalMs) + quietMs, startMs + maxMs);
+      if (clock.nowMs() >= endMs) return;
+      await pause(endMs - clock.nowMs());
+      // In a busy process, a request may have arrived before the timer fired, and still be unread.
+      await afterPendingIo();
+    }
   }
 
   /** Stops listening, and finishes open requests for at most `graceMs`. */
@@ -129,7 +155,8 @@ export class AdmissionServer {
   #send(response: ServerResponse, status: number, body: Resource): void {
     // After an error, unread parts of the request may be left on the connection. A stopping server keeps no connection
     // either.
-    if (status !== 200 || !this.#server.listening) response.setHeader('connection', 'close');
+    if (status !== 200 || this.#isDraining || !this.#server.listening)
+      response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' });
     response.end(JSON.stringify(body));
   }

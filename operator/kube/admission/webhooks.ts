@@ -12,6 +12,7 @@ import {
   type NamespaceBounds,
   type ResourceQuota,
 } from '../../inject/namespace-bounds.ts';
+import { readUidRange, type UidRange } from '../../inject/sidecar-uid.ts';
 import type { AdminRequests } from '../admin/admin-requests.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
@@ -67,11 +68,16 @@ const TRUST_RECONCILE_MS = 5_000;
 
 const CLOSE_GRACE_MS = 5_000;
 
+const DRAIN = { quietMs: 3_000, maxMs: 10_000 };
+
+/** The longest time that stopping the webhooks takes. The chart's terminationGracePeriodSeconds includes it. */
+export const WEBHOOKS_STOP_MS = DRAIN.maxMs + CLOSE_GRACE_MS;
+
 /**
- * Resolves once the API server can call the webhooks. Rejects with its Problems, or with the system's error if it
- * cannot listen.
+ * Resolves once the API server can call the webhooks, to a function that drains their connections and stops them. Rejects
+ * with the API server's Problems, or with the system's error if it cannot listen.
  */
-export async function serveWebhooks(parts: WebhookParts): Promise<void> {
+export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<void>> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
   const { certificates, access, watch, policies, deletions, events } = parts;
   const bundles = spreadTrust(parts);
@@ -87,6 +93,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
     metrics,
     labelsOf,
     boundsOf: (namespace) => bounds.boundsOf(namespace),
+    uidRangeOf: (namespace) => bounds.uidRangeOf(namespace),
   });
   const exists = (id: string): boolean => policies.resources.some((policy) => policy.id === id);
   const changes = new PolicyAdmission({
@@ -116,6 +123,10 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
     access.renew();
   };
   await keepTrust(new TrustKeeper({ ...parts, bundles, renewed }), parts);
+  return async () => {
+    await server.drain(DRAIN);
+    await server.close(CLOSE_GRACE_MS);
+  };
 }
 
 /**
@@ -159,10 +170,12 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
 export class BoundsWatch {
   readonly #ranges: ResourceWatcher<LimitRange>;
   readonly #quotas: ResourceWatcher<ResourceQuota>;
+  readonly #namespaces: ResourceWatcher<{ readonly uidRange: UidRange | undefined }>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
     this.#ranges = new ResourceWatcher({ client, log, path: '/api/v1/limitranges', toItem: keepSpec });
     this.#quotas = new ResourceWatcher({ client, log, path: '/api/v1/resourcequotas', toItem: keepSpec });
+    this.#namespaces = new ResourceWatcher({ client, log, path: '/api/v1/namespaces', toItem: keepUidRange });
   }
 
   boundsOf(namespace: string): NamespaceBounds {
@@ -170,7 +183,12 @@ export class BoundsWatch {
     return boundsIn(namespace, { limitRanges, resourceQuotas: [...this.#quotas.items.values()] });
   }
 
+  uidRangeOf(namespace: string): UidRange | undefined {
+    return this.#namespaces.items.get(namespace)?.uidRange;
+  }
+
   close(): void {
+    this.#namespaces.stop();
     this.#ranges.stop();
     this.#quotas.stop();
   }
@@ -179,4 +197,8 @@ export class BoundsWatch {
 function keepSpec({ metadata, spec }: Resource): LimitRange & ResourceQuota {
   const { name, namespace } = mapOf(metadata);
   return { metadata: { name: String(name), namespace: String(namespace) }, spec: mapOf(spec) };
+}
+
+function keepUidRange({ metadata }: Resource): { readonly uidRange: UidRange | undefined } {
+  return { uidRange: readUidRange(mapOf(mapOf(metadata).annotations) as LabelSet) }; // The API server takes only strings.
 }

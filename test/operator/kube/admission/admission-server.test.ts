@@ -1,7 +1,7 @@
 // What anybody who reaches the port of the webhooks can do.
 
-import { request } from 'node:https';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Agent, request } from 'node:https';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../../lib/runtime/instruments.ts';
 import { createTelemetry, type Telemetry } from '../../../../lib/runtime/telemetry.ts';
@@ -33,14 +33,27 @@ beforeEach(async () => {
 });
 afterEach(() => server.close(0));
 
-type Answer = { readonly status: number | undefined; readonly text: string; readonly idle: string };
+type Answer = {
+  readonly status: number | undefined;
+  readonly text: string;
+  readonly idle: string;
+  readonly connection: string | undefined;
+  readonly isReused: boolean;
+};
 
-function post(path: string, body: string | Buffer): Promise<Answer> {
+function post(path: string, body: string | Buffer, agent?: Agent): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const options = { host: '127.0.0.1', port, path, method: 'POST', rejectUnauthorized: false };
+    const options = { host: '127.0.0.1', port, path, method: 'POST', rejectUnauthorized: false, agent };
     const sent = request(options, async (response) => {
       const text = (await response.setEncoding('utf8').toArray()).join('');
-      resolve({ status: response.statusCode, text, idle: String(response.headers['keep-alive']) });
+      const { connection, 'keep-alive': idle } = response.headers;
+      resolve({
+        status: response.statusCode,
+        text,
+        idle: String(idle),
+        connection,
+        isReused: sent.reusedSocket,
+      });
     });
     sent.on('error', reject);
     sent.end(body);
@@ -84,5 +97,35 @@ describe('the port of the webhooks', () => {
       'controller_runtime_webhook_requests_total{webhook="/pods",code="400"} 1',
     ]);
     expect(lines).toContain('controller_runtime_webhook_latency_seconds_count{webhook="/pods"} 3');
+  });
+});
+
+describe('a server that drains', () => {
+  const HOUR_MS = 3_600_000;
+
+  /** A client that keeps its connections, as the API server does. */
+  function createPool(): Agent {
+    const agent = new Agent({ keepAlive: true });
+    onTestFinished(() => agent.destroy());
+    return agent;
+  }
+
+  it('serves an idle connection once more, tells its client to close it, and accepts new ones', async () => {
+    const pool = createPool();
+    await post('/pods', REVIEW, pool);
+    const stopped = server.drain({ quietMs: 500, maxMs: HOUR_MS }).then(() => server.close(0));
+    const served = { status: 200, connection: 'close' };
+    expect(await post('/pods', REVIEW, pool)).toMatchObject({ ...served, isReused: true });
+    expect(await post('/admin', REVIEW, pool)).toMatchObject({ ...served, isReused: false });
+    await stopped;
+  });
+
+  it('ends at its deadline although it is not quiet', async () => {
+    await post('/pods', REVIEW, createPool());
+    await expect(server.drain({ quietMs: HOUR_MS, maxMs: 10 })).resolves.toBeUndefined();
+  });
+
+  it('ends at once if it was never called', async () => {
+    await expect(server.drain({ quietMs: HOUR_MS, maxMs: HOUR_MS })).resolves.toBeUndefined();
   });
 });
