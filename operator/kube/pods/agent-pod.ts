@@ -9,6 +9,7 @@ import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
 import { type PodWorkload, readWorkload } from './pod-workload.ts';
+import { isFinishing, readStartupPeriod, type StartupPeriod } from './sidecar-phase.ts';
 
 export type AgentPod = {
   readonly namespace: string;
@@ -24,10 +25,12 @@ export type AgentPod = {
   /** Set only for a pod that has a sidecar, or shows that it needs one. */
   readonly workload?: PodWorkload | undefined;
   /**
-   * True if the pod has started and not ended. A terminating pod with a sidecar no longer counts. One without does,
-   * because nothing limits the calls of its grace period.
+   * True if the pod has started and not ended. A terminating or finishing pod with a sidecar no longer counts. One
+   * without does, because nothing limits the calls of its grace period.
    */
   readonly isRunning: boolean;
+  /** Set only for a pod with a sidecar. */
+  readonly startup?: StartupPeriod | undefined;
   /** All its containers have stopped permanently. */
   readonly hasEnded: boolean;
   /** Which of its calls go past the sidecar, and why; undefined for none. */
@@ -51,9 +54,9 @@ export function readAgentPod(resource: Resource): AgentPod {
     labels: labels ?? {},
     isInjected,
     ...(isInjected
-      ? { injectedLabels: readInjectedLabels(container, String(namespace)) }
+      ? { injectedLabels: readInjectedLabels(container, String(namespace)), startup: readStartupPeriod(pod) }
       : { role: readPodRole(pod) }),
-    isRunning: hasStarted && (!isInjected || deletionTimestamp === undefined),
+    isRunning: hasStarted && (!isInjected || (deletionTimestamp === undefined && !isFinishing(pod))),
     hasEnded,
     workload: readWorkload(pod),
     ungoverned: annotations?.[UNGOVERNED],

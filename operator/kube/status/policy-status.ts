@@ -22,6 +22,8 @@ export type RunningPod = AgentPod & {
   readonly enforced: number;
   /** True if its sidecar has reported a policy that it cannot read. */
   readonly isOutdated?: boolean;
+  /** True if its sidecar has just started and has not reported yet. Such a pod does not count. */
+  readonly isStarting?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
   /** Set if its sidecar may select policies by other labels than the pod has. */
@@ -73,7 +75,7 @@ const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], optedOut: [],
 export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
   const { parsed, generation } = resource;
   const revision = parsed.kind === 'valid' ? toRevision(resource, view) : undefined;
-  const selection = parsed.kind === 'valid' ? selectPods(parsed.policy, view) : NO_PODS;
+  const selection = parsed.kind === 'valid' ? selectStartedPods(parsed.policy, view) : NO_PODS;
   const { pods } = selection;
   const injected = pods.filter(({ isInjected }) => isInjected);
   const late = injected.filter(
@@ -105,6 +107,11 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
     },
     conditions,
   };
+}
+
+function selectStartedPods(policy: Policy, view: ClusterView): PodSelection<RunningPod> {
+  const selection = selectPods(policy, view);
+  return { ...selection, pods: selection.pods.filter(({ isStarting }) => !isStarting) };
 }
 
 /** A time as Kubernetes writes it, in whole seconds. */

@@ -2,6 +2,7 @@
 
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import { toFullestLimits } from '../../../core/view/limit-view.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import { OutageExchange } from '../../clusters/outage-exchange.ts';
 import { LimitExchange } from '../../page/limit-exchange.ts';
@@ -11,9 +12,10 @@ import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
 import type { RunningReplica } from '../../start-replica.ts';
 import type { Reading, Store } from '../../store/store.ts';
 import { repeat } from '../api/repeat.ts';
-import { byNamespace } from '../pods/agent-pod.ts';
+import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import { isStarting } from '../pods/sidecar-phase.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import { ROUND_MS } from './confirmation.ts';
 import type { HubView } from './hub-verdict.ts';
@@ -79,6 +81,7 @@ type ClusterViewerOptions = {
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
   readonly warnings: Pick<PolicyWarnings, 'find' | 'version'>;
   readonly store: Pick<Store, 'watch'>;
+  readonly clock: Pick<Clock, 'wallMs'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
@@ -90,6 +93,8 @@ export class ClusterViewer {
   readonly #labels = new SidecarLabels();
   readonly #stop: () => void;
   #register: Reading | undefined;
+  /** The pods that are starting in the last view. */
+  #starting: readonly RunningPod[] = [];
   #last: { readonly version: string; readonly view: ClusterView } | undefined;
 
   constructor(options: ClusterViewerOptions) {
@@ -119,7 +124,8 @@ export class ClusterViewer {
       ...ownerless,
       ...(hub?.problems ?? []),
     ].join();
-    if (this.#last?.version !== version)
+    const wallMs = this.#options.clock.wallMs();
+    if (this.#last?.version !== version || this.#starting.some(({ startup }) => !isStarting(startup, wallMs)))
       this.#last = { version, view: { ...this.#build(this.#register, ownerless), hub } };
     return this.#last.view;
   }
@@ -145,6 +151,13 @@ export class ClusterViewer {
     for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const outdated = new Set(sidecars.filter(({ problem }) => problem).map(({ podUid }) => podUid));
+    const wallMs = this.#options.clock.wallMs();
+    const hasReported = (name: string, { uid }: AgentPod): boolean => {
+      const lag = lags.get(uid);
+      return (
+        outdated.has(uid) || (Boolean(enforced.get(name)) && (lag === undefined || lag.labels !== undefined))
+      );
+    };
     const pods = [...watch.pods]
       .filter(([, { isRunning }]) => isRunning)
       .map(
@@ -152,10 +165,12 @@ export class ClusterViewer {
           ...pod,
           enforced: enforced.get(name) ?? 0,
           isOutdated: outdated.has(pod.uid),
+          isStarting: isStarting(pod.startup, wallMs) && !hasReported(name, pod),
           past: traffic.get(pod.uid)?.past,
           labelLag: lags.get(pod.uid),
         }),
       );
+    this.#starting = pods.filter((pod) => pod.isStarting);
     return {
       policies: policies.resources,
       pods: byNamespace(pods),

@@ -41,6 +41,7 @@ function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): (
     status: { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] },
   });
   const viewer = new ClusterViewer({
+    clock: { wallMs: Date.now },
     warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies: { isSynced: true, isWatching: true, resources: [], version: '1' },
     watch: {

@@ -42,6 +42,7 @@ beforeEach(() => {
     policies,
     watch,
     store,
+    clock,
     state: () => ({ ...ownedBut(), isPublisher, isMember, registry: active() }),
   });
   said = [];
@@ -111,6 +112,41 @@ describe('the status of policies', () => {
     startWriter();
     await until(() => reasonOf('b'), Boolean);
     expect([reasonOf('a'), reasonOf('b')]).toEqual(['Enforced', 'Enforced']);
+  });
+
+  /** Puts a Job's pod whose sidecar has just started and is not registered, and a policy that selects it. */
+  function putJobPod(restartCount: number, agentState: Resource = {}, restartPolicy = 'Never'): void {
+    const state = { running: { startedAt: new Date(clock.wallMs()).toISOString() } };
+    api.put('/api/v1/namespaces/agents/pods/one', {
+      spec: { restartPolicy, initContainers: [{ name: 'flyball' }] },
+      status: {
+        phase: 'Running',
+        initContainerStatuses: [{ name: 'flyball', restartCount, state }],
+        containerStatuses: [{ name: 'agent', state: agentState }],
+      },
+    });
+    api.put(policyAt('a'), allow(1));
+    startWriter();
+  }
+
+  it('waits for a new sidecar only after it has had 30 s to connect', async () => {
+    putJobPod(0);
+    await untilWritten('a');
+    expect(reasonOf('a')).toBe('NoPods');
+    clock.advance(30_000);
+    await until(() => reasonOf('a') === 'WaitingForSidecars', Boolean);
+  });
+
+  it.each([
+    ['a restarted sidecar', {}, 'Never', 'WaitingForSidecars'],
+    ['a pod whose agent has succeeded', { terminated: { exitCode: 0 } }, 'OnFailure', 'NoPods'],
+    ['a pod whose agent has failed for good', { terminated: { exitCode: 1 } }, 'Never', 'NoPods'],
+    ['a pod whose agent will be retried', { terminated: { exitCode: 1 } }, 'OnFailure', 'WaitingForSidecars'],
+    ['a pod whose agent always restarts', { terminated: { exitCode: 0 } }, 'Always', 'WaitingForSidecars'],
+  ])('tells whether to wait for %s', async (_what, agentState, restartPolicy, reason) => {
+    putJobPod(1, agentState, restartPolicy);
+    await untilWritten('a');
+    expect(reasonOf('a')).toBe(reason);
   });
 
   it('is written by the replica that publishes alone, and by the next one only where it is wrong', async () => {
@@ -206,6 +242,7 @@ describe('the view by which statuses are confirmed', () => {
       policies,
       watch: pods,
       store,
+      clock,
       state,
     });
     onTestFinished(() => pods.close());

@@ -1,0 +1,41 @@
+// The two phases of a healthy pod in which its sidecar is not connected: just after it starts, and when it finishes.
+// Jobs pass through them all the time, so neither is a fault. The agent makes no ungoverned call in them.
+
+import type { V1Pod } from '@kubernetes/client-node';
+import type { Json, Pod } from '../../inject/pod.ts';
+import { SIDECAR } from '../../inject/sidecar-container.ts';
+
+type PodWithStatus = Partial<Pod> & Json<Pick<V1Pod, 'status'>>;
+
+/** The time that a new sidecar has to connect. On an overloaded node that took up to 13 s. */
+const CONNECT_MS = 30_000;
+
+/** The time that a node has to mount a pod's volumes and pull the sidecar's image. */
+const PREPARE_MS = 300_000;
+
+/** A period by the clock of a node, in milliseconds since 1970. */
+export type StartupPeriod = { readonly startMs: number; readonly durationMs: number };
+
+/** The period in which the pod's sidecar may still be starting. Undefined if it has failed or was restarted. */
+export function readStartupPeriod({ status }: PodWithStatus): StartupPeriod | undefined {
+  const sidecar = status?.initContainerStatuses?.find(({ name }) => name === SIDECAR);
+  if (sidecar === undefined || sidecar.restartCount > 0) return undefined;
+  const { running, waiting } = sidecar.state ?? {};
+  if (running?.startedAt !== undefined)
+    return { startMs: Date.parse(running.startedAt), durationMs: CONNECT_MS };
+  if (waiting?.reason !== 'PodInitializing' || status?.startTime === undefined) return undefined;
+  return { startMs: Date.parse(status.startTime), durationMs: PREPARE_MS };
+}
+
+/** Whether `wallMs` is in the period. The node's clock may be ahead, but by no more than the period's duration. */
+export function isStarting(period: StartupPeriod | undefined, wallMs: number): boolean {
+  return period !== undefined && Math.abs(wallMs - period.startMs) < period.durationMs;
+}
+
+/** Whether all regular containers have ended for good. Kubelet then stops the sidecar, before the pod's phase changes. */
+export function isFinishing({ spec, status }: PodWithStatus): boolean {
+  const exits = status?.containerStatuses?.map(({ state }) => state?.terminated?.exitCode) ?? [];
+  const isFinal = (code: number | undefined): boolean =>
+    spec?.restartPolicy === 'Never' ? code !== undefined : spec?.restartPolicy === 'OnFailure' && code === 0;
+  return exits.length > 0 && exits.every(isFinal);
+}
