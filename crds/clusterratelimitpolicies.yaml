@@ -935,12 +935,14 @@ spec:
             status:
               type: object
               description: Whether the policy is active. Written by Flyball.
+              default:
+                observedGeneration: -1
               properties:
                 observedGeneration:
                   type: integer
                   format: int64
-                  minimum: 0
-                  description: The metadata.generation that this status is about.
+                  minimum: -1
+                  description: The metadata.generation that this status is about; -1 until an operator has seen the policy.
                 revision:
                   type: integer
                   format: int64

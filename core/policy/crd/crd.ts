@@ -1,7 +1,7 @@
 // The policy description as a CustomResourceDefinition: the texts of `kubectl explain`, and the checks that an API
 // server makes by itself. The operator's webhook reports the parser's other findings.
 //
-// Only `mode` has its default in the schema, because `kubectl get` shows it. The parser fills in all other defaults. An
+// In `spec`, only `mode` has its default in the schema, because `kubectl get` shows it. The parser fills in all other defaults. An
 // API server would store them in the policy, and the parser rejects many of them as having no effect (`maxWait` of a
 // limit that denies).
 
@@ -39,8 +39,15 @@ const whole = (description: string): Schema => ({
 const STATUS: Schema = {
   type: 'object',
   description: 'Whether the policy is active. Written by Flyball.',
+  // kstatus, which Flux and Helm use, takes a resource without a status for ready.
+  default: { observedGeneration: -1 },
   properties: {
-    observedGeneration: whole('The metadata.generation that this status is about.'),
+    observedGeneration: {
+      ...whole(
+        'The metadata.generation that this status is about; -1 until an operator has seen the policy.',
+      ),
+      minimum: -1,
+    },
     revision: whole('Revision under which the policy was published to the sidecars.'),
     targets: {
       type: 'object',

@@ -102,6 +102,11 @@ describe('an API server', () => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
+  it('gives a new policy a status that kstatus does not take for ready', async () => {
+    const { body } = await submit(withSpec({}));
+    expect(body).toMatchObject({ metadata: { generation: 1 }, status: { observedGeneration: -1 } });
+  });
+
   it('stores any other policy while no operator answers', async () => {
     expect(await submit(withTop({ spec: WRONG }))).toMatchObject({ status: 201 });
   });
