@@ -130,8 +130,14 @@ const FROZEN = 'sidecar-missing';
 describe('the doctor', { timeout: 600_000 }, () => {
   it('finds no error in a new installation', async () => {
     const { code, found } = await doctor.examine();
-    expect(found.map(({ check }) => check)).toEqual(['etcd-forgets']);
+    expect(found.map(({ check }) => check)).toEqual(['etcd-forgets', 'webhook-fails-open']);
     expect(code).toBe(0);
+  });
+
+  it('offers a fix that keeps pods from starting without a sidecar', async () => {
+    await doctor.fix('webhook-fails-open');
+    // Later tests create pods while the webhook is broken.
+    await flyball.install('etcd.persistence.enabled=false');
   });
 
   // This test runs early, so that the minute passes while other problems are set up.

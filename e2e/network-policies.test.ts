@@ -13,7 +13,7 @@ beforeAll(async () => {
   flyball = await Installation.create('flyball-denied');
   await flyball.cluster.enforceNetworkPolicies();
   await flyball.apply('denied.yaml');
-  await flyball.install('networkPolicy.enabled=true', 'etcd.replicas=3');
+  await flyball.install('networkPolicy.enabled=true', 'etcd.replicas=3', 'webhook.failurePolicy=Fail');
 }, 600_000);
 
 afterAll(() => flyball?.cluster.stop());

@@ -162,3 +162,9 @@ export function orNetworkPolicy(
 export function countPods({ length }: readonly unknown[]): string {
   return length === 1 ? '1 pod' : `${length} pods`;
 }
+
+/** The API server's time of the newest heartbeat of a node, because this machine's clock may be wrong. */
+export function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
+  const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);
+  return times.reduce((newest, { time = '' }) => Math.max(newest, Date.parse(time) || 0), 0) || wallMs;
+}

@@ -24,7 +24,7 @@ export const CHART_NEEDS: Readonly<Record<string, string>> = {
   'requests.storage': '8Gi',
   // The Secrets hold the CA, the certificates of etcd, and the helm release.
   pods: '3',
-  services: '2',
+  services: '3',
   persistentvolumeclaims: '1',
   secrets: '3',
 };

@@ -12,7 +12,7 @@ import { UNINSTALLED } from '../../operator/kube/status/uninstalled-status.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
-import { COMPONENT_LABEL, operatorsOf } from './components.ts';
+import { COMPONENT_LABEL, clusterTimeOf, operatorsOf } from './components.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 
@@ -139,12 +139,6 @@ export const POLICY_CHECKS: readonly Check[] = [
   uncoveredTools,
   unconfirmed,
 ];
-
-/** The API server's time of the newest heartbeat of a node, because this machine's clock may be wrong. */
-function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
-  const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);
-  return times.reduce((newest, { time = '' }) => Math.max(newest, Date.parse(time) || 0), 0) || wallMs;
-}
 
 function findIdleRules(
   { resource, policy, pods }: SelectingPolicy,

@@ -36,7 +36,7 @@ export type EndpointSlice = LabelledResource & {
 };
 
 export type WebhookConfiguration = LabelledResource & {
-  readonly webhooks?: Json<Pick<k8s.V1ValidatingWebhook, 'name' | 'clientConfig'>[]>;
+  readonly webhooks?: Json<Pick<k8s.V1ValidatingWebhook, 'name' | 'clientConfig' | 'failurePolicy'>[]>;
 };
 
 export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';

@@ -4,6 +4,7 @@ import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { byNamespace } from '../../operator/kube/pods/agent-pod.ts';
 import { findObstacles } from '../../operator/kube/pods/control-route.ts';
+import { isFinishing, isStarting, readStartupPeriod } from '../../operator/kube/pods/sidecar-phase.ts';
 import { findMisselected, toFixedLag } from '../../operator/kube/status/sidecar-labels.ts';
 import { nameOf } from '../../operator/sidecars/sidecar-hello.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -11,6 +12,7 @@ import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
+  clusterTimeOf,
   countPods,
   type GovernedPod,
   governedPods,
@@ -68,9 +70,7 @@ const notReady: Check = {
   severity: 'mistake',
   find: (cluster) =>
     toFindings(
-      governedPods(cluster).filter(
-        ({ pod, status }) => status?.ready === false && unpulled(pod) === undefined,
-      ),
+      steadyPods(cluster).filter(({ pod, status }) => status?.ready === false && unpulled(pod) === undefined),
       (pods) => `the sidecars of ${countPods(pods)} are not ready`,
       ({ pods }) => lookAtLog(cluster, pods[0]),
     ),
@@ -169,15 +169,23 @@ export const SIDECAR_CHECKS: readonly Check[] = [
 
 type Fix = Pick<CheckFinding, 'fix' | 'note'>;
 
+/** The governed pods that are neither starting nor finishing. */
+function steadyPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
+  const wallMs = clusterTimeOf(cluster);
+  return governedPods(cluster).filter(
+    ({ pod }) => !isStarting(readStartupPeriod(pod), wallMs) && !isFinishing(pod),
+  );
+}
+
 /** The pods whose sidecars are known to be connected to no operator. */
-function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
+export function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   const views = cluster.replicas.flatMap(({ control }) => control ?? []);
   const answering = new Set(views.map(({ replica }) => replica));
   // The sidecars may be connected to a replica that did not answer.
   if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
     return [];
   const connected = new Set(views.flatMap(({ sidecars }) => sidecars.map(nameOf)));
-  return governedPods(cluster).filter(
+  return steadyPods(cluster).filter(
     ({ pod: { metadata } }) => !connected.has(`${metadata.namespace}/${metadata.name}`),
   );
 }

@@ -7,6 +7,9 @@ import type { WebhookConfiguration, WorkloadResource } from './resources.ts';
 /** Operators renew their certificates more than a day before they expire. */
 const MIN_LEFT_MS = 86_400_000;
 
+/** The webhooks that inject sidecars. */
+const POD_WEBHOOKS = ['namespaces.flyball.dev', 'pods.flyball.dev'];
+
 const missing: Check = {
   name: 'webhook-missing',
   title: 'The webhook configuration is missing: no new pod gets a sidecar.',
@@ -92,7 +95,28 @@ const ending: Check = {
     }),
 };
 
-export const WEBHOOK_CHECKS: readonly Check[] = [missing, unreachable, distrusted, ending];
+const failsOpen: Check = {
+  name: 'webhook-fails-open',
+  title:
+    'The webhook has `failurePolicy: Ignore`: a pod starts without a sidecar whenever no operator responds.',
+  severity: 'risk',
+  find: (cluster) =>
+    operatorsOf(cluster)
+      .filter((operator) =>
+        configurationOf(cluster, operator)?.webhooks?.some(
+          ({ name, failurePolicy }) => POD_WEBHOOKS.includes(name) && failurePolicy === 'Ignore',
+        ),
+      )
+      .map((operator) => ({
+        where: `mutatingwebhookconfiguration ${serviceOf(operator)}`,
+        problem:
+          'its failurePolicy is Ignore, so a pod that is created while no operator responds runs without limits',
+        note: 'with Fail, such a pod is not created, and its controller retries',
+        fix: helmUpgrade(operator, 'webhook.failurePolicy=Fail'),
+      })),
+};
+
+export const WEBHOOK_CHECKS: readonly Check[] = [missing, unreachable, distrusted, ending, failsOpen];
 
 /** The Service of an operator has the same name as its webhook configuration. */
 function serviceOf(operator: WorkloadResource): string {

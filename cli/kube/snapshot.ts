@@ -19,6 +19,7 @@ import type {
   WebhookConfiguration,
   WorkloadResource,
 } from '../doctor/resources.ts';
+import { unconnectedPods } from '../doctor/sidecar-checks.ts';
 import { configurationOf } from '../doctor/webhook-checks.ts';
 import type { Kubectl } from './kubectl.ts';
 import { describeMissingRights } from './missing-rights.ts';
@@ -82,7 +83,10 @@ export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
     // Other checks explain why an operator is down.
     if (describeMissingRights(error) !== undefined) skip('etcd, certificates and connected sidecars', error);
   });
-  return { cluster: { ...cluster, replicas }, skipped: [...skipped] };
+  // A pod that has finished since it was listed would look disconnected.
+  const isSuspect = unconnectedPods({ ...cluster, replicas }).length > 0;
+  const pods = isSuspect ? await kubectl.list<PodResource>(['pods']) : cluster.pods;
+  return { cluster: { ...cluster, pods, replicas }, skipped: [...skipped] };
 }
 
 async function readNodeLeases(kubectl: Kubectl): Promise<readonly NodeLease[]> {

@@ -26,7 +26,7 @@ type LabelSelector = Json<k8s.V1LabelSelector>;
 /** A pod as the API server has it. */
 export type RoutedPod = {
   readonly metadata: { readonly namespace?: string; readonly labels?: LabelSet };
-  readonly spec: Pick<PodSpec, 'dnsPolicy' | 'dnsConfig' | 'hostAliases'>;
+  readonly spec: Pick<PodSpec, 'dnsPolicy' | 'dnsConfig' | 'hostAliases' | 'hostNetwork'>;
   readonly status?: { readonly podIP?: string };
 };
 
@@ -47,6 +47,8 @@ type Endpoint = {
   readonly namespaceLabels: LabelSet;
   readonly labels: LabelSet;
   readonly ip: string | undefined;
+  /** With most network plugins, no policy applies to such a pod, and no selector matches it. */
+  readonly isOnHost: boolean;
 };
 
 type Connection = { readonly pod: Endpoint; readonly operator: Endpoint } & Pick<ControlRoute, 'policies'>;
@@ -73,11 +75,12 @@ const MAX_NAME = 253;
 
 /** All obstacles, so that one round of fixes is enough. */
 export function findObstacles({ pod, operator, host, namespaceLabels, policies }: ControlRoute): Obstacle[] {
-  const toEndpoint = ({ metadata: { namespace = '', labels = {} }, status }: RoutedPod): Endpoint => ({
+  const toEndpoint = ({ metadata: { namespace = '', labels = {} }, spec, status }: RoutedPod): Endpoint => ({
     namespace,
     namespaceLabels: namespaceLabels.get(namespace) ?? {},
     labels,
     ip: status?.podIP,
+    isOnHost: spec.hostNetwork === true,
   });
   const connection = { pod: toEndpoint(pod), operator: toEndpoint(operator), policies };
   const needsDns = !pod.spec.hostAliases?.some(({ hostnames }) => hostnames?.includes(host));
@@ -109,13 +112,17 @@ function findEgressBlock({ pod, operator, policies }: Connection, needsDns: bool
   // operator, they have addresses in the pod network.
   const dns = {
     ...operator,
+    isOnHost: false,
     namespace: DNS_NAMESPACE,
     namespaceLabels: { [NAMESPACE_NAME_LABEL]: DNS_NAMESPACE },
     labels: { 'k8s-app': 'kube-dns' },
   };
   const hasDns =
     reaches(dns, DNS_PORT) || rules.some(({ ports }) => ports?.length && hasPort(ports, DNS_PORT));
-  const toControl = { to: [peerIn(operator.namespace)], ports: [{ port: CONTROL_PORT.number }] };
+  const toControl = {
+    ...(!operator.isOnHost && { to: [peerIn(operator.namespace)] }),
+    ports: [{ port: CONTROL_PORT.number }],
+  };
   const toDns = {
     to: [peerIn(DNS_NAMESPACE)],
     ports: ['UDP', 'TCP'].map((protocol) => ({ port: DNS_PORT.number, protocol })),
@@ -170,9 +177,10 @@ function peerIn(namespace: string): object {
 /** The policies under which the pod has only the traffic that one of them allows. */
 function isolatingPolicies(
   policies: readonly NetworkPolicy[],
-  { namespace, labels }: Endpoint,
+  { namespace, labels, isOnHost }: Endpoint,
   type: 'Ingress' | 'Egress',
 ): NetworkPolicy[] {
+  if (isOnHost) return [];
   return policies.filter(
     ({ metadata, spec }) =>
       metadata.namespace === namespace &&
@@ -202,7 +210,7 @@ function hasPeer(peers: Peers, peer: Endpoint, namespace: string): boolean {
       namespaceSelector === undefined
         ? peer.namespace === namespace
         : isSelected(namespaceSelector, peer.namespaceLabels);
-    return isThere && isSelected(podSelector, peer.labels);
+    return isThere && !peer.isOnHost && isSelected(podSelector, peer.labels);
   });
 }
 

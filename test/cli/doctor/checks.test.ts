@@ -9,6 +9,7 @@ import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { SANDBOX, SANDBOX_DNS, SANDBOX_LABELS } from '../../operator/kube/pods/platform-networks.ts';
 import {
+  type AgentChange,
   agentPod,
   barePod,
   HEALTHY,
@@ -295,6 +296,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /sidecar\.memoryLimit/,
   ],
   [
+    'webhook-fails-open',
+    { webhookConfigurations: [webhooksOf('flyball', 'Ignore')] },
+    /helm upgrade flyball .* --set webhook.failurePolicy=Fail$/,
+  ],
+  [
     'sidecar-not-ready',
     { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] },
     /kubectl logs review-5d8f-x/,
@@ -448,6 +454,45 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, ...change, networkPolicies })).toEqual([
       expect.stringMatching(new RegExp(`^${check} .*a NetworkPolicy in ${namespace} may block it: docs`)),
     ]);
+  });
+
+  const secondsAgo = (seconds: number): string => new Date(NOW_MS - seconds * 1_000).toISOString();
+  const runningFor = (seconds: number) => ({ state: { running: { startedAt: secondsAgo(seconds) } } });
+  const waitingFor = (reason: string) => ({ ready: false, state: { waiting: { reason } } });
+  const FINISHED = { containerStatuses: [{ name: 'agent', state: { terminated: { exitCode: 0 } } }] };
+
+  it.each<[string, AgentChange['sidecar'], object, string[]]>([
+    ['is being created', waitingFor('PodInitializing'), { startTime: secondsAgo(60) }, []],
+    [
+      'is stuck in its creation',
+      waitingFor('PodInitializing'),
+      { startTime: secondsAgo(600) },
+      ['sidecar-not-ready'],
+    ],
+    [
+      'cannot be created',
+      waitingFor('CreateContainerConfigError'),
+      { startTime: secondsAgo(1) },
+      ['sidecar-not-ready'],
+    ],
+    ['has just started', { ready: false, ...runningFor(5) }, {}, []],
+    ['has just become ready', runningFor(5), {}, []],
+    [
+      'has just been restarted',
+      { ready: false, restartCount: 1, ...runningFor(5) },
+      {},
+      ['sidecar-not-ready'],
+    ],
+    ['has had time to connect', runningFor(60), {}, ['sidecar-not-connected']],
+    ['ends after its agent', runningFor(60), FINISHED, []],
+  ])('judges the unconnected sidecar of a Job that %s', (_what, sidecar = {}, status, checks) => {
+    const pod = agentPod({ sidecar });
+    const job = {
+      metadata: { ...pod.metadata, name: 'job' },
+      spec: { ...pod.spec, restartPolicy: 'Never' },
+      status: { ...pod.status, ...status },
+    };
+    expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(checks);
   });
 
   it('names what hides the control plane from a sandbox, and leaves out what follows from it', () => {

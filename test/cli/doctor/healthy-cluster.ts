@@ -51,9 +51,12 @@ export function hubOf(readyReplicas: number): WorkloadResource {
 }
 
 /** The webhook configuration that points to the operators of a namespace. */
-export function webhooksOf(namespace: string): WebhookConfiguration {
+export function webhooksOf(namespace: string, failurePolicy = 'Fail'): WebhookConfiguration {
   const clientConfig = { service: { namespace, name: 'flyball' } };
-  return { metadata: { name: 'flyball' }, webhooks: [{ name: 'pods.flyball.dev', clientConfig }] };
+  return {
+    metadata: { name: 'flyball' },
+    webhooks: [{ name: 'pods.flyball.dev', clientConfig, failurePolicy }],
+  };
 }
 
 /** A running pod of Flyball itself. */

@@ -34,6 +34,17 @@ function obstaclesOf(pod: RoutedPod, policies: readonly NetworkPolicy[], podIP =
   return findObstacles({ pod, operator, host: HOST, namespaceLabels: NAMESPACES, policies });
 }
 
+it("asks for a rule without a peer if the operator is in its node's network", () => {
+  const operator = { metadata: { namespace: 'flyball' }, spec: { hostNetwork: true } };
+  const route = { pod: podOf(), operator, host: HOST, namespaceLabels: NAMESPACES };
+  const ports = [{ port: 15_590 }];
+  const closed = networkPolicyOf('closed', { policyTypes: ['Ingress'] }, 'flyball');
+  expect(
+    findObstacles({ ...route, policies: allowing({ to: [{ namespaceSelector: {} }], ports }) }),
+  ).toMatchObject([{ fix: expect.stringContaining('"egress":[{"ports":[{"port":15590}]}]') }]);
+  expect(findObstacles({ ...route, policies: [...allowing({ ports }), closed] })).toEqual([]);
+});
+
 const ALIASED = { ...SANDBOX_DNS, hostAliases: [{ ip: '10.96.0.9', hostnames: [HOST] }] };
 const CONTROL = /blocks egress to port 15590 in the namespace flyball$/;
 
