@@ -70,6 +70,50 @@ describe('an installation from rendered manifests', () => {
     await changeLimit(600);
   }, 600_000);
 
+  it('leaves no drift once the control plane has written its objects', async () => {
+    expect(await flyball.kubectl('diff', '--server-side', '-f', join(folder, 'flyball.yaml'))).toBe('');
+  });
+
+  it('gives every pod its sidecar while the same commands replace the operators', async () => {
+    const [VALUES, MANIFESTS] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
+    const spec = { containers: [{ name: 'agent', image: 'example.com/agent:1' }] };
+    const pod = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { generateName: 'trial-', namespace: 'agents' },
+      spec,
+    };
+    const pods = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: Array(50).fill(pod) });
+    const create = [
+      'create',
+      '--dry-run=server',
+      '-f',
+      '-',
+      '-o',
+      'jsonpath={.spec.initContainers[0].name},',
+    ];
+    let isReplaced = false;
+    const sidecars: string[] = [];
+    const createPods = async (): Promise<void> => {
+      while (!isReplaced)
+        sidecars.push(...(await flyball.cluster.run('kubectl', create, pods)).split(',').slice(0, -1));
+    };
+    const replace = async (): Promise<void> => {
+      const old = (await flyball.kubectl('get', 'pods', ...OPERATORS, '-o', 'name')).trim().split('\n');
+      writeFileSync(VALUES, '{webhook: {port: 443}, resources: {requests: {cpu: 110m}}}');
+      await flyball.follow('docs/kubernetes/install.md#gitops', { VALUES, MANIFESTS });
+      await flyball.kubectl('wait', '--for=delete', ...old, '-n', 'flyball', '--timeout=2m');
+    };
+    await Promise.all([
+      createPods(),
+      replace().finally(() => {
+        isReplaced = true;
+      }),
+    ]);
+    expect(new Set(sidecars)).toEqual(new Set(['flyball']));
+    expect(await flyball.kubectl('diff', '--server-side', '-f', MANIFESTS)).toBe('');
+  }, 600_000);
+
   it('has its certificate checked by the doctor on that port', async () => {
     const callAs = (value: string): Promise<string> => {
       const patch = JSON.stringify([{ op: 'replace', path: '/webhooks/2/clientConfig/service/name', value }]);

@@ -1,4 +1,4 @@
-# High availability: survives the loss of any one node. Pass it with -f when you install; etcd cannot grow later.
+# Values for production, which survive the loss of any one node. Pass them with -f when you install; etcd cannot grow later.
 replicas: 3
 
 etcd:
@@ -12,3 +12,8 @@ topologySpreadConstraints:
 # No agent starts without its sidecar.
 webhook:
   failurePolicy: Fail
+
+# Name the groups whose members use kubectl flyball without a forwarded port. The default, system:authenticated, is
+# every Google account on GKE.
+adminRequests:
+  groups: []

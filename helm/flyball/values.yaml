@@ -43,6 +43,10 @@ podLabels: {}
 # PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
 priorityClassName: ''
 
+# Run the control plane's replicas in the network of their nodes, for an API server that cannot reach pod addresses: see
+# docs/kubernetes/install.md#host-network.
+hostNetwork: false
+
 # How much of a budget sidecars hold: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each at most an hour of its own use, or five
 # calls. large: together a quarter of what is left. [by-use|large]
 budgetShares: by-use
@@ -86,7 +90,8 @@ sidecar:
   memory: 128Mi
   # Memory limit. A sidecar that exceeds it is killed and restarted. [quantity]
   memoryLimit: 512Mi
-  # User id of the sidecar. No container of an agent should use it. [1..2147483647]
+  # User id of the sidecar. No container of an agent should use it. On OpenShift the id is from the namespace's range.
+  # [1..2147483647]
   uid: 15580
   # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
   # in quotes. [off|hooks|all]

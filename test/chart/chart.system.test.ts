@@ -12,7 +12,7 @@ import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { PAGE_PORT } from '../../operator/kube/page/page-settings.ts';
 import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { VERSION } from '../../scripts/release/version.ts';
-import { find, type Manifest, render, template } from './chart.ts';
+import { find, type Manifest, parse, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;
 
@@ -28,12 +28,14 @@ type Pod = {
 };
 type Container = Readonly<Record<string, unknown>> & { readonly image: string };
 
-/** By name of the object: pods, and templates of pods. */
+/** By name of the object, without a hash: pods, and templates of pods. */
 function podsOf(manifests: readonly Manifest[]): ReadonlyMap<string, Pod> {
   return new Map(
     manifests.flatMap((manifest): [string, Pod][] => {
       const pod = manifest.kind === 'Pod' ? manifest : manifest.spec?.template;
-      return pod?.spec?.containers === undefined ? [] : [[manifest.metadata.name, pod as Pod]];
+      return pod?.spec?.containers === undefined
+        ? []
+        : [[manifest.metadata.name.replace(/-[0-9a-f]{8}$/, ''), pod as Pod]];
     }),
   );
 }
@@ -115,6 +117,27 @@ describe('the chart', () => {
           seccompProfile: { type: 'RuntimeDefault' },
         });
     }
+  });
+
+  it('leaves the ids of its pods to OpenShift, and allows its name servers', () => {
+    const values = EVERYTHING.flatMap((value) => ['--set', value]);
+    const text = template('--api-versions', 'security.openshift.io/v1', ...values);
+    expect(text).not.toMatch(/(?:runAsUser|runAsGroup|fsGroup):|"?port"?: ?53\b/);
+    for (const { metadata } of podsOf(parse(text)).values())
+      expect(metadata).toMatchObject({ annotations: { 'openshift.io/required-scc': 'restricted-v2' } });
+  });
+
+  it('puts only the operators into the network of their nodes, and needs no spare node to replace them', () => {
+    const manifests = render('hostNetwork=true', ...EVERYTHING);
+    const onHost = [...podsOf(manifests)].filter(([, { spec }]) => spec.hostNetwork);
+    expect(onHost).toMatchObject([['limits', { spec: { dnsPolicy: 'ClusterFirstWithHostNet' } }]]);
+    expect(find(manifests, 'Deployment', 'limits').spec.strategy.rollingUpdate.maxSurge).toBe(0);
+    const [toEtcd] = find(manifests, 'NetworkPolicy', 'limits-etcd').spec.ingress;
+    expect(toEtcd).toEqual({ ports: [{ port: 'client' }] });
+    for (const port of [443, 10_250])
+      expect(() => render('hostNetwork=true', `webhook.port=${port}`)).toThrow(
+        'cannot be used with hostNetwork',
+      );
   });
 
   it('takes every image from the configured repository, each with a version', () => {
@@ -313,7 +336,9 @@ describe('the chart', () => {
     const text = template('--values', VALUES_HA);
     expect(text.match(/^kind: PodDisruptionBudget$/gm)).toHaveLength(2);
     expect(text.match(/whenUnsatisfiable: DoNotSchedule/g)).toHaveLength(4);
-    expect(text).toContain('failurePolicy: Fail');
+    const { webhooks } = find(parse(text), 'MutatingWebhookConfiguration', 'limits');
+    expect(webhooks.slice(0, 2)).toMatchObject([{ failurePolicy: 'Fail' }, { failurePolicy: 'Fail' }]);
+    expect(text).not.toContain('system:authenticated');
     expect(text).toContain('limits-etcd-2=https://limits-etcd-2.limits-etcd.governance.svc:2380');
   });
 

@@ -1,13 +1,19 @@
 // The rendered chart under server-side apply, on a real API server without any node.
 
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
+import { scriptOf } from '../../e2e/manual.ts';
 import { trustWebhooks } from '../../operator/kube/certificates/trust-keeper.ts';
-import { type ApiServer, startApiServer } from '../operator/kube/api-server/api-server.ts';
+import { createFolder, type Folder } from '../folder.ts';
+import { type ApiServer, findPrograms, startApiServer } from '../operator/kube/api-server/api-server.ts';
 import { type OperatorClient, openClient } from '../operator/kube/api-server/operator-client.ts';
 import { WEBHOOKS } from '../operator/kube/api-server/webhooks.ts';
 import { find, type Manifest, render } from './chart.ts';
 
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const CONFIGURATION = `${WEBHOOKS}/limits`;
 const APPLY = 'application/apply-patch+yaml';
 const CA_BUNDLE = Buffer.from('pem').toString('base64');
@@ -81,4 +87,73 @@ describe('the webhooks of the chart under server-side apply', () => {
     await trustWebhooks(operator.client, 'limits', 'pem');
     expect(await server.call({ method: 'GET', path: CONFIGURATION })).toEqual(written);
   });
+});
+
+describe("the manual's GitOps commands", () => {
+  const AKS = { key: 'kubernetes.azure.com/managedby', operator: 'NotIn', values: ['aks'] };
+  const CONFIGURATIONS = ['mutating', 'validating'].map((kind) => `${kind}webhookconfiguration/flyball`);
+  let server: ApiServer;
+  let folder: Folder;
+
+  beforeAll(async () => {
+    server = await startApiServer();
+    folder = createFolder();
+  }, 120_000);
+  afterAll(async () => {
+    await server?.stop();
+    folder?.remove();
+  });
+
+  function shell(script: string): string {
+    const env = {
+      PATH: `${findPrograms()}:${process.env.PATH}`,
+      HOME: folder.path,
+      KUBECONFIG: server.kubeconfig,
+    };
+    return execFileSync('sh', ['-ec', script], { cwd: ROOT, env, encoding: 'utf8', stdio: 'pipe' });
+  }
+
+  /** Runs the commands, except that which waits for pods. */
+  function sync(values: string): void {
+    folder.write('values.yaml', values);
+    const files = { VALUES: folder.pathOf('values.yaml'), MANIFESTS: folder.pathOf('all.yaml') };
+    shell(scriptOf('docs/kubernetes/install.md#gitops', files).replace(/^kubectl rollout.*$/m, ''));
+  }
+
+  /** Edits the selectors as AKS does, under its name. */
+  function enforceAsAks(configuration: string): void {
+    const patch = [{ op: 'add', path: '/webhooks/0/namespaceSelector/matchExpressions', value: [AKS] }];
+    server.kubectl(
+      'patch',
+      configuration,
+      '--field-manager=admissionsenforcer',
+      '--type=json',
+      '-p',
+      JSON.stringify(patch),
+    );
+  }
+
+  it('upgrade after an edit by AKS, apply no hook, revoke a group, and leave no drift', () => {
+    sync('etcd: {replicas: 3}');
+    for (const configuration of CONFIGURATIONS) enforceAsAks(configuration);
+    sync(`${readFileSync(`${ROOT}helm/flyball/values-ha.yaml`, 'utf8')}
+priorityClassName: system-cluster-critical
+image: {tag: next}`);
+    expect(readFileSync(folder.pathOf('all.yaml'), 'utf8')).not.toContain('helm.sh/hook');
+    expect(shell(`kubectl diff --server-side -f ${folder.pathOf('all.yaml')}`)).toBe('');
+    expect(
+      server.kubectl('get', 'clusterrolebinding/flyball-admin-requests', '-o', 'jsonpath={.subjects}'),
+    ).toBe('');
+    const optOuts = 'jsonpath={.items[*].metadata.annotations.admissions\\.enforcer/disabled}';
+    expect(server.kubectl('get', ...CONFIGURATIONS, '-o', optOuts)).toBe('true true');
+  }, 120_000);
+});
+
+it('a changed hook has another name, so that manifests with hooks can be applied again too', () => {
+  const nameOf = (...values: string[]) =>
+    render(...values).find(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === 'pre-upgrade')
+      ?.metadata.name;
+  expect(
+    new Set([nameOf(), nameOf(), nameOf('priorityClassName=high'), nameOf('etcd.image.tag=next')]).size,
+  ).toBe(3);
 });

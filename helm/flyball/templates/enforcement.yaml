@@ -71,6 +71,13 @@ spec:
       variables.inits.map(c, c.image) == oldObject.spec.?initContainers.orValue([]).map(c, c.image)
   - name: uid
     expression: object.spec.?securityContext.?runAsUser.orValue(-1)
+  # On OpenShift the sidecar's user id is from the range of the namespace.
+  - name: sidecarUid
+    expression: >-
+      has(namespaceObject.metadata.annotations) && 'openshift.io/sa.scc.uid-range' in namespaceObject.metadata.annotations &&
+      variables.inits.exists(c, c.name == 'flyball')
+      ? variables.inits.filter(c, c.name == 'flyball')[0].?securityContext.?runAsUser.orValue(variables.uid)
+      : {{ .Values.sidecar.uid | int }}
   validations:
   - expression: variables.isUnchanged || variables.isGoverned && (request.operation == 'UPDATE' || variables.isOfHere && variables.isStateOwn)
     message: >-
@@ -80,15 +87,17 @@ spec:
   - expression: >-
       request.operation == 'UPDATE' ||
       (object.spec.containers + variables.inits.filter(c, c.name != 'flyball'))
-      .all(c, c.?securityContext.?runAsUser.orValue(variables.uid) != {{ .Values.sidecar.uid | int }})
-    message: the user id {{ .Values.sidecar.uid | int }} is reserved for the sidecar of Flyball; give the containers another one (runAsUser)
+      .all(c, c.?securityContext.?runAsUser.orValue(variables.uid) != variables.sidecarUid)
+    messageExpression: >-
+      'the user id ' + string(variables.sidecarUid) +
+      ' is reserved for the sidecar of Flyball; give the containers another one (runAsUser)'
   - expression: >-
       request.operation == 'UPDATE' || !object.spec.?shareProcessNamespace.orValue(false) && !object.spec.?hostPID.orValue(false)
     message: >-
       containers that see the processes of the sidecar of Flyball can read its token and stop it; leave shareProcessNamespace and hostPID out
   - expression: >-
       request.subResource != 'ephemeralcontainers' || object.spec.?ephemeralContainers.orValue([]).all(c,
-      c.?securityContext.?runAsUser.orValue(variables.uid) != {{ .Values.sidecar.uid | int }} &&
+      c.?securityContext.?runAsUser.orValue(variables.uid) != variables.sidecarUid &&
       c.?targetContainerName.orValue('') != 'flyball' &&
       c.?volumeMounts.orValue([]).all(m, !m.name.matches('^flyball-(keys|identity)') && !variables.state.exists(v, v.name == m.name)))
     message: a debug container may not use the user id of Flyball's sidecar, target it, or mount its volumes

@@ -1,3 +1,29 @@
+{{- define "flyball.pullPod" -}}
+{{- with .root -}}
+metadata: {{- include "flyball.podMetadata" (dict "root" . "component" "etcd-image") | nindent 2 }}
+spec:
+  {{- include "flyball.podSpec" (dict "root" . "component" "etcd-image") | nindent 2 }}
+  automountServiceAccountToken: false
+  restartPolicy: Never
+  securityContext: {{ include "flyball.podSecurityContext" . }}
+  {{- if $.pullsOwn }}
+  initContainers:
+  - name: flyball
+    image: {{ include "flyball.ownImage" . }}
+    imagePullPolicy: {{ .Values.image.pullPolicy }}
+    args: [--version]
+    resources: {{- toYaml .Values.etcd.resources | nindent 6 }}
+    securityContext: {{- include "flyball.restricted" . | nindent 6 }}
+  {{- end }}
+  containers:
+  - name: etcd
+    image: {{ include "flyball.image" .Values.etcd }}
+    imagePullPolicy: {{ .Values.etcd.image.pullPolicy }}
+    command: [etcd, --version]
+    resources: {{- toYaml .Values.etcd.resources | nindent 6 }}
+    securityContext: {{- include "flyball.restricted" . | nindent 6 }}
+{{- end }}
+{{- end }}
 {{- /* If an image of etcd's pods cannot be pulled, the upgrade fails here before it changes anything.
 Otherwise a member would stop and not start again. */}}
 {{- if not .Values.etcd.endpoints }}
@@ -8,10 +34,12 @@ Otherwise a member would stop and not start again. */}}
 {{- $none := list (dict "image" "") }}
 {{- $pullsOwn := and (gt (int .Values.etcd.replicas) 1) (ne $own (dig "initContainers" $none $pod | first).image) }}
 {{- if or $pullsOwn (ne $image (dig "containers" $none $pod | first).image) }}
+{{- $template := include "flyball.pullPod" (dict "root" . "pullsOwn" $pullsOwn) }}
+{{- /* A Job's template is immutable, so the name changes with it: `helm template` prints hooks as plain objects. */}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ .Release.Name | trunc 47 }}-pull-etcd-image
+  name: {{ .Release.Name | trunc 38 }}-pull-etcd-image-{{ sha256sum $template | trunc 8 }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
     app.kubernetes.io/component: etcd-image
@@ -21,28 +49,6 @@ spec:
   # Shorter than Helm's default timeout, so that Helm's error names this Job.
   activeDeadlineSeconds: 240
   ttlSecondsAfterFinished: 3600
-  template:
-    metadata: {{- include "flyball.podMetadata" (dict "root" . "component" "etcd-image") | nindent 6 }}
-    spec:
-      {{- include "flyball.podSpec" (dict "root" . "component" "etcd-image") | nindent 6 }}
-      automountServiceAccountToken: false
-      restartPolicy: Never
-      securityContext: {{ include "flyball.podSecurityContext" . }}
-      {{- if $pullsOwn }}
-      initContainers:
-      - name: flyball
-        image: {{ $own }}
-        imagePullPolicy: {{ .Values.image.pullPolicy }}
-        args: [--version]
-        resources: {{- toYaml .Values.etcd.resources | nindent 10 }}
-        securityContext: {{- include "flyball.restricted" . | nindent 10 }}
-      {{- end }}
-      containers:
-      - name: etcd
-        image: {{ $image }}
-        imagePullPolicy: {{ .Values.etcd.image.pullPolicy }}
-        command: [etcd, --version]
-        resources: {{- toYaml .Values.etcd.resources | nindent 10 }}
-        securityContext: {{- include "flyball.restricted" . | nindent 10 }}
+  template: {{- $template | nindent 4 }}
 {{- end }}
 {{- end }}

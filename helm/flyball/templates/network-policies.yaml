@@ -74,11 +74,14 @@ spec:
       app.kubernetes.io/component: etcd
   policyTypes: [Ingress, Egress]
   ingress:
-  - from:
+  - ports: [{port: client}]
+    {{- /* No selector matches a pod in the network of its node. etcd still requires a client certificate. */}}
+    {{- if not .Values.hostNetwork }}
+    from:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
           app.kubernetes.io/component: {{ include "flyball.controlPlane" . }}
-    ports: [{port: client}]
+    {{- end }}
   - from:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
@@ -112,10 +115,12 @@ spec:
   policyTypes: [Ingress, Egress]
   egress:
   - {{ toJson $dns }}
-  - to:
+  - ports: [{port: 15590}]
+    {{- if not .Values.hostNetwork }}
+    to:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}
           app.kubernetes.io/component: operator
-    ports: [{port: 15590}]
+    {{- end }}
 {{- end }}
 {{- end }}

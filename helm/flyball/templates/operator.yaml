@@ -3,6 +3,9 @@
 {{- if has $webhookPort (list 15590 15592 15596 15598) }}
 {{- fail (printf "webhook.port: the control plane uses %d for something else: choose another port, such as 10250" $webhookPort) }}
 {{- end }}
+{{- if and .Values.hostNetwork (or (lt $webhookPort 1024) (eq $webhookPort 10250)) }}
+{{- fail (printf "webhook.port: %d cannot be used with hostNetwork, because 10250 is kubelet's and ports below 1024 need root: use the default, 15594" $webhookPort) }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -13,7 +16,12 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   # Replace one replica at a time, so that each can hand over its shards.
+  {{- if and .Values.hostNetwork (gt (int .Values.replicas) 1) }}
+  # A node has ports for one replica, and there may be no spare node.
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
+  {{- else }}
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
+  {{- end }}
   selector:
     matchLabels: {{- include "flyball.selector" . | nindent 6 }}
       app.kubernetes.io/component: operator
@@ -22,8 +30,12 @@ spec:
     spec:
       {{- include "flyball.podSpec" (dict "root" . "component" "operator") | nindent 6 }}
       serviceAccountName: {{ include "flyball.account" . }}
-      # Covers the 5 s of preStop, and 30 s to hand over shards and shut down.
-      terminationGracePeriodSeconds: 40
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
+      # Covers the 5 s of preStop, 15 s to drain the webhook's connections, and 30 s to hand over shards and shut down.
+      terminationGracePeriodSeconds: 55
       {{- if lt $webhookPort 1024 }}
       # Lets the operator bind a low port without root or capabilities.
       securityContext: {sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: '{{ $webhookPort }}'}]}
@@ -171,6 +183,24 @@ spec:
   {{- if (.Values.approvals).keySecret }}
   - {name: approvals, port: 15596, targetPort: approvals}
   {{- end }}
+---
+# Sidecars connect to each replica at its own address. A mesh that allows only registered services, such as Istio with
+# REGISTRY_ONLY, learns those addresses from a headless Service.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-replicas
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "flyball.labels" . | nindent 4 }}
+    app.kubernetes.io/component: operator
+spec:
+  clusterIP: None
+  ipFamilyPolicy: PreferDualStack
+  # A replica owns shards before it is ready, and while it terminates.
+  publishNotReadyAddresses: true
+  selector: {{- include "flyball.selector" . | nindent 4 }}
+    app.kubernetes.io/component: operator
+  ports: [{name: control, port: 15590, appProtocol: tcp}]
 {{- if gt (int .Values.replicas) 1 }}
 ---
 apiVersion: policy/v1

@@ -143,15 +143,14 @@ rules:
 - apiGroups: [flyball.dev]
   resources: [ratelimitpolicies, clusterratelimitpolicies]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
-{{- with (.Values.adminRequests).groups }}
 ---
 # Lets users send a command and read its reply. It allows no action: the operator checks their rights on policies.
 # Never add list or watch: only its random name keeps a reply secret.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ $.Release.Name }}-admin-requests
-  labels: {{- include "flyball.labels" $ | nindent 4 }}
+  name: {{ .Release.Name }}-admin-requests
+  labels: {{- include "flyball.labels" . | nindent 4 }}
 rules:
 - apiGroups: [flyball.dev]
   resources: [adminrequests]
@@ -160,9 +159,11 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ $.Release.Name }}-admin-requests
-  labels: {{- include "flyball.labels" $ | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $.Release.Name }}-admin-requests}
+  name: {{ .Release.Name }}-admin-requests
+  labels: {{- include "flyball.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ .Release.Name }}-admin-requests}
+{{- /* The binding exists even without groups: `kubectl apply` would leave the subjects of a dropped one in place. */}}
+{{- with (.Values.adminRequests).groups }}
 subjects:
 {{- range . }}
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ quote . }}}

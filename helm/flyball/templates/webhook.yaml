@@ -6,12 +6,18 @@ timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
 reinvocationPolicy: IfNeeded
 matchPolicy: Equivalent
 {{- end }}
+{{- /* Otherwise AKS edits each namespaceSelector, and the next server-side apply conflicts. Its edit protects system
+namespaces, whose pods these webhooks get only if they opt in. */}}
+{{- define "flyball.webhookAnnotations" -}}
+{admissions.enforcer/disabled: 'true'}
+{{- end }}
 {{- if not (.Values.hub).clusters }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
+  annotations: {{ include "flyball.webhookAnnotations" . }}
 webhooks:
 # Injects the pods of namespaces that opt in.
 - name: namespaces.flyball.dev
@@ -65,6 +71,7 @@ kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "flyball.labels" . | nindent 4 }}
+  annotations: {{ include "flyball.webhookAnnotations" . }}
 webhooks:
 - name: admin.flyball.dev
   admissionReviewVersions: [v1]

@@ -1,0 +1,157 @@
+// The table of docs/kubernetes/install.md#platforms: each platform's rule, imitated on a plain cluster. Each test builds on
+// the previous ones.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { listOf, mapOf } from '../core/common/plain-value.ts';
+import { AgentsUnderLimit } from './agents-under-limit.ts';
+import { Installation } from './installation.ts';
+
+const PATIENT = { timeout: 120_000, interval: 1_000 };
+const OPERATORS = ['-n', 'flyball', '--selector', 'app.kubernetes.io/component=operator'];
+
+let flyball: Installation;
+
+beforeAll(async () => {
+  flyball = await Installation.create('flyball-platforms');
+  await flyball.apply('openshift.yaml');
+}, 300_000);
+
+afterAll(() => flyball?.cluster.stop());
+
+/** Creates a pod as a dry run. Resolves to the user id of its sidecar; rejects if the pod is denied. */
+function trySidecar(spec: object = {}): Promise<string> {
+  const pod = ['run', 'trial', '-n', 'agents', '--image=example.com/agent:1', '--dry-run=server'];
+  const uid = 'jsonpath={.spec.initContainers[0].securityContext.runAsUser}';
+  return flyball.kubectl(...pod, `--overrides=${JSON.stringify({ spec })}`, '-o', uid);
+}
+
+async function expectSharedLimit(): Promise<void> {
+  await expect.poll(() => flyball.conditionOf('Enforced'), PATIENT).toMatchObject({ status: 'True' });
+  const agents = new AgentsUnderLimit(flyball);
+  await agents.recover(90_000);
+  expect(await agents.during(() => agents.recover(60_000))).toMatchObject({ over: 0 });
+}
+
+async function replaceNodeRules(table: string, chain: string): Promise<void> {
+  const rules = `table inet ${table}\ndelete table inet ${table}\ntable inet ${table} {\nchain rules {\n${chain}\n}\n}`;
+  await flyball.cluster.onNode(`nft -f - <<'END'\n${rules}\nEND`);
+}
+
+describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
+  it('etcd, the operators and the pod of helm test run', async () => {
+    await flyball.install('etcd.replicas=3');
+    const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
+    expect(printed).toContain('Phase:          Succeeded');
+  });
+
+  it('the hook of an upgrade runs', async () => {
+    await flyball.install('etcd.replicas=3', 'etcd.image.tag=3.6.8');
+    const reasons = await flyball.kubectl(
+      'get',
+      'events',
+      '-n',
+      'flyball',
+      '--field-selector=reason=Completed',
+    );
+    expect(reasons).toContain('job/flyball-pull-etcd-image');
+  });
+
+  it('agents share a limit, and cannot take the id of their sidecar', async () => {
+    await flyball.apply('agents.yaml');
+    await flyball.apply('policy.yaml');
+    await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
+    await expectSharedLimit();
+    expect(await trySidecar()).toBe('1000659998');
+    await expect(trySidecar({ securityContext: { runAsUser: 1_000_659_998 } })).rejects.toThrow(
+      'the user id 1000659998 is reserved',
+    );
+    await expect(trySidecar({ securityContext: { runAsUser: 15_580 } })).rejects.toThrow(
+      'must be in the range',
+    );
+  });
+
+  it('kubectl flyball inject chooses the same id', async () => {
+    const file = new URL('manifests/agents.yaml', import.meta.url).pathname;
+    expect(await flyball.kubectl('flyball', 'inject', '-f', file)).toContain('runAsUser: 1000659998');
+  });
+});
+
+describe('in a mesh that allows only registered services', { timeout: 600_000 }, () => {
+  /** What Istio has listeners for: each declared port at a Service's address, or at the endpoints of a headless one. */
+  async function listRegistered(): Promise<readonly string[]> {
+    const listed = await flyball.kubectl('get', 'services,endpointslices', '-A', '-o', 'json');
+    const items = listOf(JSON.parse(listed).items).map(mapOf);
+    const pairs = (addresses: readonly unknown[], ports: unknown): string[] =>
+      addresses.flatMap((address) => listOf(ports).map((port) => `${address} . ${mapOf(port).port}`));
+    return items.flatMap(({ metadata, spec, endpoints, ports }) => {
+      const { clusterIP = 'None', ports: servicePorts } = mapOf(spec);
+      if (clusterIP !== 'None') return pairs([clusterIP], servicePorts);
+      if (!('service.kubernetes.io/headless' in mapOf(mapOf(metadata).labels))) return [];
+      return pairs(
+        listOf(endpoints).flatMap((each) => listOf(mapOf(each).addresses)),
+        ports,
+      );
+    });
+  }
+
+  /** Resets all other connections of the agents. */
+  async function allowOnlyRegistered(): Promise<void> {
+    const agents = await flyball.kubectl(
+      'get',
+      'pods',
+      '-n',
+      'agents',
+      '-o',
+      'jsonpath={.items[*].status.podIP}',
+    );
+    const outbound = `meta l4proto tcp ct original ip saddr { ${agents.split(' ').join(', ')} }`;
+    await replaceNodeRules(
+      'mesh',
+      `type filter hook forward priority -10;
+      ${outbound} ct original ip daddr . ct original proto-dst { ${[...new Set(await listRegistered())].join(', ')} } accept
+      ${outbound} reject with tcp reset`,
+    );
+  }
+
+  it('sidecars reach the replicas through the headless Service, and not without it', async () => {
+    const service = await flyball.kubectl('get', 'service/flyball-replicas', '-n', 'flyball', '-o', 'json');
+    await flyball.kubectl('delete', 'service/flyball-replicas', '-n', 'flyball', '--cascade=foreground');
+    await allowOnlyRegistered();
+    const agents = new AgentsUnderLimit(flyball);
+    await expect.poll(() => agents.recover(1).then(() => 'used', String), PATIENT).toContain('not used');
+
+    await flyball.cluster.run('kubectl', ['create', '-f', '-'], service);
+    await expect
+      .poll(listRegistered, PATIENT)
+      .toSatisfy((all: string[]) => all.filter((each) => each.endsWith(' 15590')).length >= 3);
+    await allowOnlyRegistered();
+    await expectSharedLimit();
+    await flyball.cluster.onNode('nft delete table inet mesh');
+  });
+});
+
+describe('with an API server that cannot reach pod addresses', { timeout: 600_000 }, () => {
+  it('pods get their sidecar only with hostNetwork', async () => {
+    await flyball.kubectl('delete', 'crd/securitycontextconstraints.security.openshift.io');
+    await flyball.kubectl(
+      'delete',
+      'validatingadmissionpolicybinding,mutatingadmissionpolicybinding',
+      'restricted-v2',
+    );
+    // Kubelet shares this network with the API server, so only the webhook's port is blocked.
+    await replaceNodeRules(
+      'overlay',
+      `type filter hook output priority 10;
+      tcp dport 15594 fib daddr type != local reject with tcp reset`,
+    );
+    await expect(trySidecar()).rejects.toThrow('accepts only pods with the sidecar');
+
+    // This cluster may have only one node.
+    await flyball.install('etcd.replicas=3', 'hostNetwork=true', 'replicas=1');
+    const onHost = () =>
+      flyball.kubectl('get', 'pods', ...OPERATORS, '-o', 'jsonpath={.items[*].spec.hostNetwork}');
+    await expect.poll(onHost, PATIENT).toBe('true');
+    await expect.poll(() => trySidecar().catch(String), PATIENT).toBe('1000659998');
+    await expectSharedLimit();
+  });
+});
