@@ -268,7 +268,7 @@ export class ControlReplica implements ClaimUser {
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
-      onLost: (shares) => this.#writeOffs.record(shares),
+      onLost: (losses) => this.#writeOffs.record(losses),
     });
   }
 

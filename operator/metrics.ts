@@ -1,5 +1,6 @@
 // Every metric of a control replica in one table. `make generate` writes docs/reference/metrics.md from it.
 
+import { WRITE_OFF_CAUSES } from '../core/budgets/write-off.ts';
 import { NOTICE_METRICS } from '../lib/notices/notice-metrics.ts';
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../lib/runtime/instruments.ts';
 
@@ -69,6 +70,13 @@ export const CONTROL_METRICS = {
     unit: '',
     labels: { act: ['add', 'reset', 'undo'] },
     doc: 'Extra amounts, resets and undos that this replica has applied to the budgets that it owns',
+  },
+  writtenOff: {
+    name: 'flyball_control_budget_written_off_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', limit: 'open', unit: 'open', cause: WRITE_OFF_CAUSES },
+    doc: 'Amounts of budgets that this replica has [written off](../kubernetes/guarantees.md#write-offs), in the unit of the limit',
   },
   useWrites: {
     name: 'flyball_control_use_writes_total',

@@ -167,7 +167,7 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
         // Below the table, where no command is wrapped.
         ...Array.from(
           commands,
-          ([id, command]) => `To give back ${id}, if its sidecar has not spent it: ${command}`,
+          ([id, command]) => `To give back ${id}, if no call has spent it: ${command}`,
         ),
       ];
   if (records.length === 0) terminal.err('no budget has been changed\n');

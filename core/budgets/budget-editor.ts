@@ -74,7 +74,7 @@ export class BudgetEditor {
 
   #stateOf(slot: Slot, nowMs: number): BudgetState {
     const { buckets, standings, returnableOf } = this.#tables;
-    const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot)];
+    const [held, leased] = [returnableOf(slot), standings.elsewhereOf(slot) + standings.unconfirmedOf(slot)];
     const taken = buckets.capacityOf(slot) - buckets.undrawnOf(slot) - buckets.levelOf(slot);
     return {
       held,

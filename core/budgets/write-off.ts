@@ -1,4 +1,4 @@
-// A write-off: the share of a budget that a lost sidecar held. It counts as spent, because the sidecar may have spent it.
+// A write-off: units of a budget that count as spent as a precaution, although no call is known to have used them.
 
 import { isMap, isWhole } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
@@ -13,11 +13,22 @@ import {
 import { partsOfRule } from './budget-name.ts';
 import { toSearchWords } from './budget-search.ts';
 
+/** Why units were written off. */
+export const WRITE_OFF_CAUSES = [
+  'sidecar-lost',
+  'sidecar-restart',
+  'owner-change',
+  'restore',
+  'cluster-lost',
+] as const;
+export type WriteOffCause = (typeof WRITE_OFF_CAUSES)[number];
+
 /** A line of the history. It has the fields of a person's act, and `result.units` is the amount that was lost. */
 export type WriteOff = {
   readonly act: {
     readonly kind: 'write-off';
     readonly id: string;
+    readonly cause: WriteOffCause;
     readonly bucket: BucketName;
     readonly by: string;
     readonly reason: string;
@@ -31,6 +42,18 @@ export type WriteOff = {
 /** A line of `budget history`. */
 export type HistoryRecord = BudgetRecord | WriteOff;
 
+/** The reason of a write-off. `holder` is the name of the sidecar or cluster, if the units were those of one. */
+export function toWriteOffReason(cause: WriteOffCause, holder: string | undefined): string {
+  const sidecar = holder === undefined ? 'a sidecar' : `the sidecar ${holder}`;
+  return {
+    'sidecar-lost': `${sidecar} is lost`,
+    'sidecar-restart': `${sidecar} restarted`,
+    'owner-change': 'the exact usage was lost when the owner changed',
+    restore: 'a backup was restored',
+    'cluster-lost': `the cluster ${holder} lost its data or was removed`,
+  }[cause];
+}
+
 export function isWriteOff(record: HistoryRecord): record is WriteOff {
   return record.act.kind === 'write-off';
 }
@@ -38,12 +61,14 @@ export function isWriteOff(record: HistoryRecord): record is WriteOff {
 /** Parses a write-off from JSON data; undefined if it is none. */
 export function parseWriteOff(data: unknown): WriteOff | undefined {
   if (!isMap(data) || !isMap(data.act) || data.act.kind !== 'write-off') return undefined;
-  const { periodEndMs } = data.act;
+  const { periodEndMs, cause: given } = data.act;
   const common = parseBudgetAction({ ...data.act, kind: 'reset' });
   const result = parseBudgetResult(data.result);
   if (common === undefined || result === undefined || !isDone(result) || !isWhole(periodEndMs))
     return undefined;
-  return { act: { ...common, kind: 'write-off', periodEndMs }, result };
+  // Earlier versions wrote off only the shares of lost sidecars.
+  const cause = WRITE_OFF_CAUSES.find((known) => known === given) ?? 'sidecar-lost';
+  return { act: { ...common, kind: 'write-off', cause, periodEndMs }, result };
 }
 
 /** The id of the action that gives a write-off back. Because it is fixed, the amount is given back at most once. */

@@ -5,7 +5,7 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
-import { chargeBudgetMore } from '../bucket/budget-rows.ts';
+import { chargeBudgetMore, isOfPeriod } from '../bucket/budget-rows.ts';
 import { withhold } from '../bucket/lease-rows.ts';
 import { type CallCost, FIRST_SUM, toAmount } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
@@ -321,6 +321,27 @@ export class Engine {
   /** See `DemandCalculator.returnableOf`. */
   returnableOf(slot: Slot): number {
     return this.#calculator.returnableOf(slot);
+  }
+
+  /** What an open reservation has charged the running period of the budget at this position; 0 for other limits. */
+  budgetChargeAt(reservation: ReservationId, at: number): number {
+    const reservations = this.#reservations;
+    const row = reservations.find(reservation);
+    if (row === NO_ROW) return 0;
+    const slot = reservations.chainOf(row).slots[at] as number;
+    const isCharged = this.#buckets.isBudget(slot) && isOfPeriod(this.#buckets, slot, reservations.markOf(row));
+    return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
+  }
+
+  /** What all open reservations have charged a bucket, with their top-ups. */
+  reservedOf(slot: Slot): number {
+    const reservations = this.#reservations;
+    let units = 0;
+    if (!this.#buckets.isOpen(slot)) return units;
+    reservations.forEachAt(slot, (row, at) => {
+      units += Math.max(0, reservations.chargedAt(row, at)) + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+    });
+    return units;
   }
 
   /** The chain of an open reservation; undefined if it has ended. */

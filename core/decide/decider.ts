@@ -11,6 +11,7 @@ import { setWallClock } from '../bucket/budget-rows.ts';
 import { mirrorLevel } from '../bucket/lease-rows.ts';
 import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
+import { toAmount } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import { ChainCache } from '../chain/chain-cache.ts';
@@ -71,7 +72,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Resets and evicts keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
   /** Open calls. Release a withheld one before it is settled. */
-  readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release'> = this.#engine;
+  readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release' | 'budgetChargeAt'> = this.#engine;
   /** As of the last `setWallClock`. */
   readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
     this.#clock;
@@ -93,7 +94,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.idle = new IdleBudgets(this.#buckets, this.durable, isInUse);
     this.#keys = new KeyTable(this.#buckets, bounds, this.#createSlotUse(), past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
-    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.standings };
+    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.standings, reservedOf: (slot: number) => this.#engine.reservedOf(slot) };
     this.shared = Shared && new Shared(tables);
     this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
     this.budgets = new BudgetEditor({
@@ -112,7 +113,6 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         if (this.#queue.isPinned(slot)) this.#queue.tryAll(nowMs);
       },
       touch: (slot) => this.durable?.touch([slot]),
-      isUnsaved: (slot) => this.durable?.isUnsaved([slot]) === true,
     });
   }
 
@@ -327,11 +327,26 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (chain === undefined || startedAtMs === undefined) return false;
     const shares = chain.shared.length === 0 ? undefined : this.shared;
     shares?.beforeSettling(chain.slots, nowMs);
+    if (this.durable !== undefined) this.#countBudgetUse(this.durable, reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.slots, startedAtMs, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
     this.durable?.touch(chain.slots);
     return true;
+  }
+
+  #countBudgetUse(
+    durable: DurableUse,
+    reservation: ReservationId,
+    { slots, unitAt, sums }: Chain,
+    actual: CostVector | undefined,
+  ): void {
+    for (let at = 0; at < slots.length; at++) {
+      if (!this.#buckets.isBudget(slots[at] as number)) continue;
+      const reported = sums.includes(at) ? undefined : actual?.[unitAt[at] as number];
+      const units = toAmount(reported ?? Number.NaN, this.#engine.budgetChargeAt(reservation, at));
+      durable.countUse(slots[at] as number, units);
+    }
   }
 
   /** Reports the progress of an open call. See `Engine.topUp`. */
@@ -390,6 +405,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.idle.catchUp(nowMs);
     this.#keys.sweep(nowMs);
     this.#queue.sweep(nowMs);
+    this.durable?.sweep(nowMs);
     return overdue;
   }
 

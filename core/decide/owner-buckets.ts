@@ -12,7 +12,6 @@ export type DeciderTables = LimitTables & {
   freed(slot: Slot, nowMs: number): void;
   /** Marks the bucket as charged. See `DurableUse.touch`. */
   touch(slot: Slot): void;
-  isUnsaved(slot: Slot): boolean;
 };
 
 /** Tracks which buckets have leased shares. Time is whole monotonic milliseconds. */

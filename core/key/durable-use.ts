@@ -2,7 +2,7 @@
 //
 // Use is saved ahead, in chunks (hi-lo). Before a call is sent, the saved use covers its charge plus half a chunk, so
 // most calls need no write. After a crash the saved use counts as spent. So no spending is ever lost, and a crash costs
-// at most one chunk.
+// at most one chunk. That is 1/64 of the limit, and for a budget no more than its calls have used in the last minutes.
 
 import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -10,6 +10,8 @@ import { isStale, resumeUsage, usedSince, useElsewhere, useOf } from '../bucket/
 import { extrasOf, restartBudget, wasSetBack } from '../bucket/budget-rows.ts';
 import { shapeOf } from '../bucket/lease-rows.ts';
 import type { SavedUse } from '../bucket/saved-use.ts';
+import { RecentUse } from './recent-use.ts';
+import type { SavedBooks } from './saved-books.ts';
 
 /** Names a bucket of a rule: a key's own bucket, an overflow bucket, or the last resort when those have run out too. */
 export type BucketName = {
@@ -28,6 +30,8 @@ export type UseRecord = BucketName &
      * For a budget of several processes: units that this process's open calls may refund; undefined if none is open.
      */
     readonly held?: number | undefined;
+    /** For a budget: what `used` consists of. Earlier versions did not save it. */
+    readonly books?: SavedBooks | undefined;
   };
 
 /** What is saved of a budget that several processes spend. */
@@ -49,7 +53,7 @@ export type Sharing = {
 /** Buckets that take longer than this to fill are saved. */
 export const SLOW_MS = 60_000;
 
-/** A chunk is the capacity of a bucket divided by this number. */
+/** A chunk is at most the capacity of a bucket divided by this number. */
 const CHUNKS = 64;
 
 /** What must be written atomically before a charged call is sent. Delete `forgotten` first, then write `records`. */
@@ -58,6 +62,8 @@ export type DueUse = {
   readonly records: readonly UseRecord[];
   /** The bucket of each record, in the same order. */
   readonly slots: readonly Slot[];
+  /** The write covers all that was charged while `DurableUse.version` was lower. */
+  readonly version: number;
 };
 
 type TrackedBucket = {
@@ -66,6 +72,8 @@ type TrackedBucket = {
   saved: SavedUse | undefined;
   /** The saved amount that this process's open calls may refund. */
   held: number | undefined;
+  /** The version at the last `rewrite`, until a later write has succeeded. */
+  rewriteAt?: number | undefined;
 };
 
 /** Reads what is saved of a budget now; undefined if reading fails. */
@@ -107,6 +115,9 @@ export class DurableUse {
   /** Set while this process has the lock on the shared storage. */
   #locked: { readonly find: FindUse; readonly nowMs: number } | undefined;
   #forgotten: BucketName[] = [];
+  readonly #recent = new RecentUse();
+  #version = 0;
+  #savedVersion = 0;
 
   constructor(buckets: BucketTable, sharing?: Sharing) {
     this.#buckets = buckets;
@@ -152,6 +163,7 @@ export class DurableUse {
     this.#tracked.delete(slot);
     this.#touched.delete(slot);
     this.#unknown.delete(slot);
+    this.#recent.forget(slot);
     if (tracked.saved !== undefined && this.#sharing === undefined) this.#forgotten.push(tracked.name);
   }
 
@@ -162,6 +174,24 @@ export class DurableUse {
       const slot = slots[i] as Slot;
       if (this.#tracked.has(slot)) this.#touched.add(slot);
     }
+  }
+
+  /** Makes the record of this bucket due although it covers the use, because its books have changed. */
+  rewrite(slot: Slot): void {
+    const tracked = this.#tracked.get(slot);
+    if (tracked === undefined) return;
+    tracked.rewriteAt = this.#version;
+    this.#touched.add(slot);
+  }
+
+  /** Counts units of a budget that calls have used. A refund is negative. */
+  countUse(slot: Slot, units: number): void {
+    if (this.#sharing === undefined && units !== 0) this.#recent.add(slot, units);
+  }
+
+  /** Lowers what is saved ahead of budgets that are used less than before. Call it every few seconds. */
+  sweep(nowMs: number): void {
+    this.touch(this.#recent.advance(nowMs));
   }
 
   /**
@@ -176,8 +206,17 @@ export class DurableUse {
     return isChanged;
   }
 
-  /** True if one of these buckets had unsaved use at the last `due`. */
-  isUnsaved(slots: Iterable<Slot>): boolean {
+  /** Ascends with each `due`. See `isUnsaved`. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /**
+   * True if one of these buckets had unsaved use at the last `due`. With `version`, only what was charged until then
+   * counts: a busy bucket may be charged again during every write.
+   */
+  isUnsaved(slots: Iterable<Slot>, version = Number.POSITIVE_INFINITY): boolean {
+    if (version < this.#savedVersion) return false;
     for (const slot of slots) if (this.#touched.has(slot)) return true;
     return false;
   }
@@ -228,7 +267,8 @@ export class DurableUse {
     const slots = [...this.#touched].filter((slot) => !this.#unknown.has(slot));
     // A copy, because buckets that are evicted during the write must stay due.
     const forgotten = [...this.#forgotten];
-    return { forgotten, records: slots.map((slot) => this.#ahead(slot, nowMs)), slots };
+    const records = slots.map((slot) => this.#ahead(slot, nowMs));
+    return { forgotten, records, slots, version: ++this.#version };
   }
 
   /** The exact use, without a chunk ahead, and the records to delete: for a graceful shutdown. */
@@ -243,7 +283,7 @@ export class DurableUse {
         slots.push(slot);
       } else if (saved !== undefined) forgotten.push(name);
     }
-    return { forgotten, records, slots };
+    return { forgotten, records, slots, version: ++this.#version };
   }
 
   /** The use of the buckets that are not saved, because they refill quickly. */
@@ -257,7 +297,8 @@ export class DurableUse {
   }
 
   /** Records that this use was saved. */
-  written({ forgotten, records, slots }: DueUse): void {
+  written({ forgotten, records, slots, version }: DueUse): void {
+    this.#savedVersion = version;
     this.#forgotten = this.#forgotten.slice(forgotten.length);
     slots.forEach((slot, at) => {
       const tracked = this.#tracked.get(slot);
@@ -265,6 +306,7 @@ export class DurableUse {
       if (tracked === undefined) return;
       tracked.saved = records[at];
       tracked.held = records[at]?.held;
+      if ((tracked.rewriteAt ?? version) < version) tracked.rewriteAt = undefined;
     });
   }
 
@@ -294,7 +336,8 @@ export class DurableUse {
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot) || this.hasUnsavedChunks(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
-    const { saved, held } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    const { saved, held, rewriteAt } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    if (saved !== undefined && rewriteAt !== undefined) return true;
     if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
       return true;
     if (this.#sharing !== undefined) {
@@ -310,7 +353,11 @@ export class DurableUse {
   #mostAhead(slot: Slot): number {
     const buckets = this.#buckets;
     if (buckets.accounts.get(slot) !== undefined) return 0;
-    return chunkOf(buckets.drawn.has(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot));
+    const chunk = chunkOf(
+      buckets.drawn.has(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot),
+    );
+    // A rate refills what a crash has cost it.
+    return buckets.isBudget(slot) ? Math.min(chunk, this.#recent.unitsOf(slot)) : chunk;
   }
 
   /**

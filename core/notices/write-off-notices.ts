@@ -1,5 +1,4 @@
-// Notices about shares of budgets that were lost with their sidecars. No state shows a loss afterwards, so each notice
-// lasts for a fixed time.
+// Notices about write-offs. No state shows a loss afterwards, so each notice lasts for a fixed time.
 
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
@@ -10,12 +9,15 @@ import { sumUpByNamespace } from './storm.ts';
 
 const NOTICE_MS = 900_000;
 
-/** All that was written off of one budget with one sidecar, NAMESPACE/NAME: one write-off for each key. */
-export type BudgetLoss = { readonly sidecar: string; readonly writeOffs: readonly [WriteOff, ...WriteOff[]] };
+/** All that was written off of one budget on one occasion: one write-off for each key. `sidecar` is NAMESPACE/NAME. */
+export type BudgetLoss = {
+  readonly sidecar: string | undefined;
+  readonly writeOffs: readonly [WriteOff, ...WriteOff[]];
+};
 
 /** What happened, and what a person can do. The command names the key only if there is one, and `mayNameKey`. */
 export function describeLoss(
-  { sidecar, writeOffs }: BudgetLoss,
+  { writeOffs }: BudgetLoss,
   toCommand: ToCommand,
   mayNameKey = true,
 ): Pick<Notice, 'cause' | 'wayOut'> {
@@ -25,15 +27,15 @@ export function describeLoss(
   const keys = writeOffs.length > 1 ? `, in ${writeOffs.length} keys,` : '';
   const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
   return {
-    cause: `The sidecar ${sidecar} is lost. Its share of ${describeAmount(unit, units)} of the budget ${name}${keys} counts as spent.`,
+    cause: `The budget ${name}${keys} counts ${describeAmount(unit, units)} as spent, because ${first.act.reason}.`,
     wayOut:
       words === undefined
         ? wayOutByHistory(toCommand)
-        : `If it has not spent that, give it back: \`${toCommand(`budget ${words}`)}\`.`,
+        : `If no call has spent that, give it back: \`${toCommand(`budget ${words}`)}\`.`,
   };
 }
 
-/** One notice for each sidecar and budget. */
+/** One notice for each loss. */
 export class WriteOffNotices {
   readonly #toCommand: ToCommand;
   #notices: Notice[] = [];
@@ -51,7 +53,8 @@ export class WriteOffNotices {
         ...(namespace !== undefined && { namespace }),
         policy: policyLabel({ namespace, name: policy }),
         limit,
-        sidecar: loss.sidecar,
+        cause: action.cause,
+        ...(loss.sidecar !== undefined && { sidecar: loss.sidecar }),
       },
       occasion: action.id,
       ...describeLoss(loss, this.#toCommand),
@@ -63,7 +66,7 @@ export class WriteOffNotices {
   at(wallMs: number): Notice[] {
     this.#notices = this.#notices.filter(({ untilMs }) => untilMs > wallMs);
     const wayOut = wayOutByHistory(this.#toCommand);
-    return sumUpByNamespace(this.#notices, { words: 'shares of budgets were written off', wayOut }, wallMs);
+    return sumUpByNamespace(this.#notices, { words: 'amounts of budgets were written off', wayOut }, wallMs);
   }
 }
 

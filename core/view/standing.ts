@@ -58,6 +58,8 @@ export class Standings {
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
   /** For drawn budgets: the units that the hub and other clusters have left. */
   readonly #outside = new Map<Slot, number>();
+  /** For budgets at their owner: the units that are charged until sidecars have reported. */
+  readonly #unconfirmed = new Map<Slot, number>();
   readonly #use = new UseRateMeter();
   /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
   readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
@@ -96,6 +98,16 @@ export class Standings {
   outsideOf(slot: Slot): number {
     if (!this.#buckets.drawn.has(slot)) return 0;
     return this.#outside.get(slot) ?? Math.max(0, this.#buckets.undrawnOf(slot));
+  }
+
+  /** Sets how many units of a budget are unconfirmed: see core/lease/owner/reconciliation.ts. They count as left. */
+  setUnconfirmed(slot: Slot, units: number): void {
+    if (units === 0) this.#unconfirmed.delete(slot);
+    else this.#unconfirmed.set(slot, units);
+  }
+
+  unconfirmedOf(slot: Slot): number {
+    return this.#unconfirmed.get(slot) ?? 0;
   }
 
   /** Counts units that calls have used towards `usedPerS`. */
@@ -223,12 +235,14 @@ export class Standings {
     this.#bands.forget(slot);
     this.#elsewhere.delete(slot);
     this.#outside.delete(slot);
+    this.#unconfirmed.delete(slot);
     this.#use.forget(slot);
     this.#denied.delete(slot);
   }
 
   #leftOf({ shape, spansClusters }: LimitRule, slot: Slot): number {
-    const level = this.#buckets.levelOf(slot) + (spansClusters ? this.outsideOf(slot) : 0);
+    const level =
+      this.#buckets.levelOf(slot) + this.unconfirmedOf(slot) + (spansClusters ? this.outsideOf(slot) : 0);
     const elsewhere = this.#elsewhere.get(slot);
     return typeof elsewhere !== 'number'
       ? level

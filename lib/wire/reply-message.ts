@@ -91,7 +91,11 @@ function readAnswer(answer: AskAnswer): ReserveReply {
     ...given,
     kind: 'granted',
     asOf: readWhole('answers.as_of', asOf),
-    limits: limits.map(({ rule, remaining }) => ({ rule, remaining })),
+    limits: limits.map(({ rule, remaining, charged }) => ({
+      rule,
+      remaining,
+      ...(charged !== undefined && { charged: readAmount('answers.limits.charged', charged) }),
+    })),
     ...(outputCap !== undefined && { outputCap: readAmount('answers.output_cap', outputCap) }),
     ...(shadow !== undefined && { shadow: readDenial(shadow) }),
   };

@@ -42,6 +42,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
     refilled: BigInt(report.refilled),
     refilledKnown: BigInt(report.refilledKnown),
     spentUnknown: BigInt(report.spentUnknown),
+    ...(report.settled !== undefined && { settled: BigInt(report.settled), open: BigInt(report.open ?? 0) }),
     typical: report.typical,
     idle: report.isIdle,
     largest: report.largest,
@@ -72,6 +73,10 @@ export function readShareReport(message: ReportMessage): ShareReport {
     refilled: readWhole('shares.refilled', message.refilled),
     refilledKnown: readWhole('shares.refilled_known', message.refilledKnown),
     spentUnknown: readWhole('shares.spent_unknown', message.spentUnknown),
+    ...(message.settled !== undefined && {
+      settled: readWhole('shares.settled', message.settled, Number.MIN_SAFE_INTEGER),
+      open: readWhole('shares.open', message.open),
+    }),
     typical: readAmount('shares.typical', message.typical),
     isIdle: message.idle,
     largest: readAmount('shares.largest', message.largest),

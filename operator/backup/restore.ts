@@ -4,17 +4,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Budget } from '../../core/bucket/budget.ts';
-import { WallClock } from '../../core/bucket/wall-clock.ts';
-import { periodAt } from '../../core/common/calendar.ts';
-import type { UseRecord } from '../../core/key/durable-use.ts';
-import { fromBucketName, toBucketName } from '../../core/key/key-name.ts';
-import { ruleAtAddress, unexpiredAt } from '../../core/key/overrides.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
-import { SLACK } from '../../core/lease/protocol/safety.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
-import { isLeasable, leasable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
-import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -37,6 +28,7 @@ import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, type BackupEntry, isTransient } from './backup.ts';
+import { toRestoredUse } from './restored-use.ts';
 
 export type RestoreOptions = {
   readonly store: Store;
@@ -70,8 +62,6 @@ type Write = (changes: readonly StoreChange[]) => Promise<number>;
 /** These keys may be very many, and the order of their revisions does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/'].map((name) => `${KEY_PREFIX}v1/${name}`);
 
-const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
-
 /**
  * Rejects with a Problem. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable (INVALID).
  * After any other Problem, nothing is served until a restore succeeds.
@@ -97,7 +87,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     // This also deletes what an owner handed over, which is outdated.
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
-    const records = rules.flatMap((rule) => countGapUse(rule, saved, spentPercent, wallMs));
+    const records = rules.flatMap((rule) => toRestoredUse(rule, saved, spentPercent, wallMs));
     // A chunk may have been spent or returned since. Without its record, the hub counts all of it as spent.
     await table.save({ forgotten: saved.filter(({ chunk }) => chunk !== undefined), records });
     budgetKeys += records.length;
@@ -231,48 +221,4 @@ function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): Ba
   const toNew = (revision: number): number => [...revisions].findLast(([old]) => old <= revision)?.[1] ?? 0;
   const folding = head.folding && { ...head.folding, revision: toNew(head.folding.revision) };
   return { ...entry, value: JSON.stringify({ ...head, folded: 0, folding }) };
-}
-
-// Estimates the usage of budgets after a restore: the usage in the backup, a given percentage for the time since, and
-// the shares that sidecars may hold.
-
-/**
- * The usage records of a budget in the period of `wallMs`; none for other rules. Each adds `percent` of the limit, and
- * all that sidecars may hold. With 0 percent nothing is added. A budget without `per` gets a record even if none was
- * saved; other unsaved keys are unknown. A budget over all clusters is charged only at the hub, and only the
- * percentage: the clusters report what they hold.
- */
-function countGapUse(
-  rule: LimitRule,
-  saved: readonly UseRecord[],
-  percent: number,
-  wallMs: number,
-): UseRecord[] {
-  const { calendar } = rule.shape;
-  if (calendar === undefined) return [];
-  const { endMs } = periodAt(calendar, wallMs);
-  const unused = { used: 0, wallMs, mostAllowed: rule.shape.capacity, periodEndMs: endMs };
-  const isLocal = rule.spansClusters !== true;
-  const records = saved.filter(({ ruleId, accounts }) => ruleId === rule.id && (isLocal || accounts));
-  if (isLocal && records.length === 0 && rule.per.length === 0)
-    records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
-  const budget = new Budget(calendar, new WallClock(), wallMs);
-  const active = unexpiredAt(rule, wallMs);
-  return records.map(({ chunk: _, ...record }) => {
-    const { capacity } = ruleAtAddress(active, fromBucketName(record)).shape;
-    const running =
-      record.periodEndMs >= endMs
-        ? record
-        : { ...record, ...unused, mostAllowed: capacity, extras: undefined };
-    const known = budget.usedSince(record, capacity, wallMs);
-    const allowed = capacity + (running.extras?.units ?? 0);
-    // The backup does not count shares that were leased after it, and sidecars keep spending them.
-    const held =
-      percent > 0 && isLocal && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
-    const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));
-    // The last call may have been a moment ago.
-    const idleEnd =
-      rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
-    return { ...running, used, wallMs, idleEnd };
-  });
 }

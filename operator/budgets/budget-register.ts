@@ -2,7 +2,7 @@
 //
 //   asked/ID        a pending change. Any replica writes it, and the budget's owner applies it.
 //   acts/ID         the change and its result. Written by that owner, once the budget is saved.
-//   write-offs/ID   a share that was lost with its sidecar. Written by that owner.
+//   write-offs/ID   units that count as spent as a precaution. Written by that owner.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {

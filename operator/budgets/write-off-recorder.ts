@@ -1,20 +1,24 @@
-// Makes known what was lost of budgets with a sidecar: in the log, in the history, and to whoever sends events.
+// Records write-offs: in the log, a metric and the history, and with whoever sends events.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { toGiveBackWords, type WriteOff } from '../../core/budgets/write-off.ts';
-import type { LostShare } from '../../core/lease/owner/held-share.ts';
+import { toGiveBackWords, toWriteOffReason, type WriteOff } from '../../core/budgets/write-off.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import type { KeyLoss } from '../../core/lease/owner/shard-books.ts';
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
+import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
+import type { ControlMetrics } from '../metrics.ts';
 import type { BudgetRegister } from './budget-register.ts';
 
 export type WriteOffOptions = {
   readonly register: Pick<BudgetRegister, 'writeOff'>;
   readonly clock: Clock;
   readonly log: Log;
+  readonly metrics: Pick<ControlMetrics, 'writtenOff'>;
   readonly toCommand: ToCommand;
   /** NAMESPACE/NAME of a sidecar instance. */
   nameOf(instance: string): string;
@@ -39,16 +43,17 @@ export class WriteOffRecorder {
   }
 
   /** Announces the losses at once. They enter the history as soon as the store answers. */
-  record(lost: readonly LostShare[]): void {
+  record(losses: readonly KeyLoss[]): void {
     const { nameOf, clock, onLoss } = this.#options;
     const atMs = Math.floor(clock.wallMs());
-    const groups = Map.groupBy(lost, ({ sidecar, bucket }) => `${sidecar} ${bucket.ruleId}`);
+    const groups = Map.groupBy(losses, ({ cause, holder, bucket }) => `${cause} ${holder} ${bucket.ruleId}`);
     for (const [first, ...others] of groups.values()) {
       if (first === undefined) continue;
-      const sidecar = nameOf(first.sidecar);
-      const toRecord = (share: LostShare): WriteOff => toWriteOff(share, sidecar, atMs);
+      const sidecar = first.holder === undefined || first.cause === 'cluster-lost' ? undefined : nameOf(first.holder);
+      const reason = toWriteOffReason(first.cause, sidecar ?? first.holder);
+      const toRecord = (loss: KeyLoss): WriteOff => toWriteOff(loss, reason, atMs);
       const writeOffs = [toRecord(first), ...others.map(toRecord)] as const;
-      for (const writeOff of writeOffs) this.#log(writeOff, sidecar);
+      for (const writeOff of writeOffs) this.#report(writeOff, sidecar);
       onLoss({ sidecar, writeOffs });
       this.#unsaved = [...this.#unsaved, ...writeOffs].slice(-MAX_UNSAVED);
       this.#saving ??= this.#save();
@@ -61,12 +66,17 @@ export class WriteOffRecorder {
     await this.#saving;
   }
 
-  #log(writeOff: WriteOff, sidecar: string): void {
-    const { log, toCommand } = this.#options;
+  #report(writeOff: WriteOff, sidecar: string | undefined): void {
+    const { log, metrics, toCommand } = this.#options;
+    const { cause, bucket } = writeOff.act;
+    const { name, namespace, policy, limit, unit = 'Requests' } = partsOfRule(bucket.ruleId);
+    const labels = { policy: policyLabel({ namespace, name: policy }), limit, unit, cause };
+    metrics.writtenOff.at(labels).add(Number(toAmountOf(unit, writeOff.result.units)));
     const words = toGiveBackWords(writeOff);
-    log.warn('a sidecar is lost: its share of a budget counts as spent', {
-      name: sidecar,
-      limit: partsOfRule(writeOff.act.bucket.ruleId).name,
+    log.warn('units of a budget are written off and count as spent', {
+      reason: cause,
+      ...(sidecar !== undefined && { name: sidecar }),
+      limit: name,
       value: writeOff.result.units,
       ...(words !== undefined && { command: toCommand(`budget ${words}`) }),
     });
@@ -90,13 +100,12 @@ export class WriteOffRecorder {
   }
 }
 
-/** The id depends only on the share, so two owners that both write it off make one line of the history. */
-function toWriteOff(share: LostShare, name: string, atMs: number): WriteOff {
-  const { sidecar, bucket, units, periodEndMs, figures } = share;
-  const id = digestOf([sidecar, bucket.ruleId, ...bucket.key, String(periodEndMs)]).slice(0, 12);
-  const reason = `the sidecar ${name} is lost`;
+/** The id depends only on the loss, so two owners that both write it off make one line of the history. */
+function toWriteOff(loss: KeyLoss, reason: string, atMs: number): WriteOff {
+  const { cause, occasion, bucket, units, periodEndMs, figures } = loss;
+  const id = digestOf([occasion, bucket.ruleId, ...bucket.key, String(periodEndMs)]).slice(0, 12);
   return {
-    act: { kind: 'write-off', id, bucket, by: 'flyball', reason, atMs, periodEndMs },
+    act: { kind: 'write-off', id, cause, bucket, by: 'flyball', reason, atMs, periodEndMs },
     result: { outcome: 'done', units, ...figures },
   };
 }

@@ -51,6 +51,12 @@ export type MembershipOptions = {
 /** A shard moves only to a replica that has been a member this long. A crash-looping one would take its shards down. */
 export const SETTLED_MS = 5_000;
 
+/**
+ * After etcd was unavailable, the other replicas get this long to join again and win their shards back. Only they have
+ * the exact usage of those.
+ */
+const REJOIN_MS = 5_000;
+
 /** What a replica knows when it plans. */
 export type ClaimView = {
   /** The name of this replica. */
@@ -84,6 +90,8 @@ export class Membership {
   /** The running tasks, at most one of each name. */
   readonly #tasks = new Map<ReplicaClaim | 'lease' | 'member', Promise<void>>();
   #isLeaving = false;
+  /** When this replica was last without a safe lease. */
+  #cutOffMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -141,6 +149,8 @@ export class Membership {
   /** Compares the actual state with the desired one, and starts the missing writes. */
   #reconcile(): void {
     if (this.#isLeaving) return;
+    const nowMs = this.#options.clock.nowMs();
+    if (nowMs >= this.safeUntilMs) this.#cutOffMs = nowMs;
     const [lease, cluster] = [this.#lease, this.#cluster];
     if (lease === undefined) {
       this.#start('lease', () => this.#enter());
@@ -155,7 +165,7 @@ export class Membership {
     const own = new Set(this.#own.keys());
     const held = new Set([...others.map(([claim]) => claim), ...own]);
     const view = { self: this.#options.name, members: this.#known, held, own };
-    const { take, give } = planClaims(view, this.#options.clock.nowMs());
+    const { take, give } = planClaims(view, nowMs);
     for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
     // Release shards that were won without shares: once they are won again, their owner leases shares.
     const old = allSupportShares(cluster) ? this.#unspread : [];
@@ -174,7 +184,9 @@ export class Membership {
     const nowMs = this.#options.clock.nowMs();
     // Plan only with replicas that support shares, so that leased shares never move to one that ignores them.
     const peers = [...members].filter(([, { spreads: supportsShares }]) => supportsShares);
-    this.#known = new Map(peers.map(([name]) => [name, this.#known.get(name) ?? nowMs]));
+    const awaited = nowMs < this.#cutOffMs + REJOIN_MS ? this.#known : [];
+    const listed = peers.map(([name]) => [name, this.#known.get(name) ?? nowMs] as const);
+    this.#known = new Map([...awaited, ...listed]);
   }
 
   /** Runs one task of each name at a time. The next reconcile retries a failed task. */

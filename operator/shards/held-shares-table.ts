@@ -1,9 +1,11 @@
 // Saves what sidecars hold of one shard's budgets and concurrency limits, in etcd at /flyball/v1/budgets/shares/SHARD.
 // For a sidecar that never reports to it, the next owner sets the slots aside, and names what is lost of budgets.
+// Every owner writes the key before it serves, so the key also shows who served last, and whether it saved its exact usage.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, isWhole, listOf } from '../../core/common/plain-value.ts';
 import { type HeldShare, isOfSlots } from '../../core/lease/owner/held-share.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
@@ -18,6 +20,13 @@ const URGENT_PAUSE_MS = 500;
 const BYTES_PER_MS = 5;
 
 const MAX_BYTES = MAX_WRITE_BYTES / 2;
+
+/** What the last owner of a shard saved. An owner of an earlier version saves no `epoch`. */
+export type LastOwner = {
+  readonly shares: readonly HeldShare[];
+  readonly epoch: number | undefined;
+  readonly isFinal: boolean;
+};
 
 /** The saved shares of a shard, as one ownership reads and writes them. Times are monotonic milliseconds. */
 export class HeldSharesTable {
@@ -35,10 +44,24 @@ export class HeldSharesTable {
   }
 
   /** What the last owner saved, without invalid entries. Rejects with the Problems of the store. */
-  async load(): Promise<HeldShare[]> {
+  async load(): Promise<LastOwner> {
     const [entry] = (await this.#store.read(this.#key)).entries;
-    this.#saved = entry?.value ?? toValue([]).value;
-    return listOf(parseJsonMap(this.#saved).shares).flatMap((data) => parseHeldShare(data) ?? []);
+    const { shares, epoch, isFinal } = parseJsonMap(entry?.value ?? '');
+    return {
+      shares: listOf(shares).flatMap((data) => parseHeldShare(data) ?? []),
+      epoch: isWhole(epoch) ? epoch : undefined,
+      isFinal: isFinal === true,
+    };
+  }
+
+  /** Takes over the last owner's shares. Call it before the first grant. Rejects as `save`. */
+  async begin(shares: readonly HeldShare[]): Promise<void> {
+    await this.#write(fit(shares), false);
+  }
+
+  /** This is an owner's last write. `isFinal`: its exact usage is saved. Rejects as `save`. */
+  async end(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
+    await this.#write(fit(shares), isFinal);
   }
 
   isDue(isUrgent: boolean, nowMs: number): boolean {
@@ -47,27 +70,32 @@ export class HeldSharesTable {
   }
 
   /**
-   * Resolves to the shares that the store now has; undefined if another replica owns the shard. Writes nothing if
-   * nothing has changed. Rejects as `load`.
+   * Resolves to the shares that the store now has. Writes nothing if nothing has changed. Rejects with CONFLICT if
+   * another replica owns the shard, or with the Problems of the store.
    */
-  async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[] | undefined> {
-    const { value, fitting } = toValue(shares);
-    this.#last = { atMs: nowMs, bytes: value.length };
-    if (value === this.#saved) return fitting;
-    this.#saved = undefined;
+  async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[]> {
+    const fitting = fit(shares);
+    this.#last = { atMs: nowMs, bytes: JSON.stringify(fitting).length };
+    await this.#write(fitting, false);
+    return fitting;
+  }
+
+  async #write(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
     const { shard, epoch } = this.#ownership;
+    const value = JSON.stringify({ shares, epoch, ...(isFinal && { isFinal }) });
+    if (value === this.#saved) return;
+    this.#saved = undefined;
     const written = await this.#store.write(
       [{ kind: 'unchanged', key: claimKey(shard), modRevision: epoch }],
       [{ kind: 'put', key: this.#key, value }],
     );
-    if (written.kind === 'conflict') return undefined;
+    if (written.kind === 'conflict') throw new Problem('CONFLICT', 'another replica owns the shard now');
     this.#saved = value;
-    return fitting;
   }
 }
 
 /** If not all shares fit into one write: slots in the order given, because a limit depends on them, then the largest. */
-function toValue(shares: readonly HeldShare[]): { readonly value: string; readonly fitting: HeldShare[] } {
+function fit(shares: readonly HeldShare[]): HeldShare[] {
   const budgets = shares.filter((share) => !isOfSlots(share)).sort((a, b) => b.units - a.units);
   const fitting: HeldShare[] = [];
   let bytes = 0;
@@ -76,7 +104,7 @@ function toValue(shares: readonly HeldShare[]): { readonly value: string; readon
     if (bytes > MAX_BYTES) break;
     fitting.push(share);
   }
-  return { value: JSON.stringify({ shares: fitting }), fitting };
+  return fitting;
 }
 
 function parseHeldShare(data: unknown): HeldShare | undefined {

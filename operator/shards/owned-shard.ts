@@ -4,8 +4,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
-import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
+import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { BudgetShares } from '../../core/lease/owner/hourly-use.ts';
+import type { KeyLoss } from '../../core/lease/owner/shard-books.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
@@ -22,9 +23,9 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
-import { HeldSharesTable } from './held-shares-table.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
-import { type Ownership, UseTable } from './use-table.ts';
+import { type FinalState, ShardStore } from './shard-store.ts';
+import type { Ownership } from './use-table.ts';
 
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;
@@ -44,8 +45,10 @@ export type OwnedShardOptions = Ownership & {
   /** The number of buckets in the replica's other shards. */
   bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: OwnerReply): void;
-  /** Called with the shares of budgets that were lost with their sidecars. */
-  onLost(shares: readonly LostShare[]): void;
+  /** Called with what was written off of budgets. */
+  onLost(losses: readonly KeyLoss[]): void;
+  /** What `abandon` returned when this replica last lost the shard. */
+  readonly unsaved?: FinalState | undefined;
 };
 
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
@@ -66,8 +69,9 @@ const MAX_EARLY = 10_000;
 /** An owned shard. The constructor starts loading its saved usage. */
 export class OwnedShard {
   readonly #options: OwnedShardOptions;
-  readonly #use: UseTable;
-  readonly #heldShares: HeldSharesTable;
+  readonly #store: ShardStore;
+  /** See `OwnedShardOptions.unsaved`. Set only until the shard is served. */
+  #unsaved: FinalState | undefined;
   readonly #draws: ShardDraws;
   #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
@@ -84,10 +88,10 @@ export class OwnedShard {
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
 
-  constructor(options: OwnedShardOptions) {
+  constructor({ unsaved, ...options }: OwnedShardOptions) {
     this.#options = options;
-    this.#use = new UseTable(options.store, options);
-    this.#heldShares = new HeldSharesTable(options.store, options);
+    this.#unsaved = unsaved;
+    this.#store = new ShardStore(options.store, options);
     // A draw may be answered after the ownership has ended.
     this.#draws = new ShardDraws(options, (owner) => owner === this.#owner && this.#wake(owner));
     void this.#load();
@@ -154,7 +158,8 @@ export class OwnedShard {
     // The sidecar resends a report that is dropped here.
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
-    } else if (this.#mayGrant) {
+    } else if (this.#mayGrant || report.leaving) {
+      // A sidecar that shuts down cannot send its report again, and needs no reply.
       this.#owner.take(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
     }
@@ -197,35 +202,43 @@ export class OwnedShard {
       this.#early = this.#early.filter(([from]) => from !== sidecar);
     }
     this.#owner?.gone(sidecar, this.#options.clock.nowMs(), death);
-    // At once, while the replica still knows the sidecar's name.
-    this.#passOnLost();
     this.#flushSoon();
   }
 
   /**
-   * Stops granting, and saves the usage for the next owner (`UseTable.saveLast`). Resolves when every grant is used or
+   * Stops granting, and saves the usage for the next owner (`ShardStore.end`). Resolves when every grant is used or
    * expired. Never rejects.
    */
   async release(): Promise<void> {
     const owner = this.#owner;
-    this.abandon();
+    this.#stop();
     await Promise.all([this.#saving, this.#savingHeldShares]);
     await pause(Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
 
-  /** If this fails, the usage that was saved ahead covers the loss, and fast buckets start empty. */
-  async #saveAll(owner: ShardOwner): Promise<void> {
-    const nowMs = this.#options.clock.nowMs();
-    const exact = owner.exactUse(nowMs);
-    const handover = owner.handover(nowMs);
-    if (exact !== undefined) await this.#use.saveLast(exact);
-    if (handover !== undefined) await this.#use.handOver(handover);
-    await this.#heldShares.save(owner.takeHeldShares(nowMs), nowMs);
+  /**
+   * Stops at once without saving, because another replica may own the shard. Returns the exact state, which the next
+   * ownership of this replica saves if there was no other.
+   */
+  abandon(): FinalState | undefined {
+    const owner = this.#owner;
+    this.#stop();
+    return owner === undefined ? this.#unsaved : this.#finalStateOf(owner);
   }
 
-  /** Stops at once without saving, because another replica may own the shard. */
-  abandon(): void {
+  /** If this fails, the usage that was saved ahead covers the loss, and fast buckets start empty. */
+  #saveAll(owner: ShardOwner): Promise<void> {
+    return this.#store.end(this.#finalStateOf(owner), owner.handover(this.#options.clock.nowMs()));
+  }
+
+  #finalStateOf(owner: ShardOwner): FinalState {
+    const nowMs = this.#options.clock.nowMs();
+    return { epoch: this.epoch, use: owner.exactUse(nowMs), heldShares: owner.takeHeldShares(nowMs) };
+  }
+
+  #stop(): void {
+    this.#passOnLost();
     this.#state = 'over';
     this.#owner = undefined;
     this.#draws.abandon();
@@ -239,14 +252,11 @@ export class OwnedShard {
     const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
-        const [use, expected, heldShares, role] = await Promise.all([
-          this.#use.load(readClock(clock).wallMs),
-          findSidecars(),
-          this.#heldShares.load(),
-          this.#draws.load(),
-        ]);
+        const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
+        // Not beside the reads: if one of them failed, these writes could overlap with those of the retry.
+        const use = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
         warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
-        const start = { shard, epoch, expected, ...use, heldShares, ...role, ...settings };
+        const start = { shard, epoch, expected, ...use, ...role, ...settings };
         if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
       } catch (error) {
         this.#logFailure(error);
@@ -259,6 +269,7 @@ export class OwnedShard {
   #serve(owner: ShardOwner): void {
     this.#state = 'serving';
     this.#owner = owner;
+    this.#unsaved = undefined;
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
     for (const sidecar of this.#idle) this.hasNothing(sidecar);
     this.#idle.clear();
@@ -274,6 +285,7 @@ export class OwnedShard {
     if (owner === undefined) return;
     const { clock } = this.#options;
     if (this.#mayGrant) {
+      owner.reconcile(clock.nowMs());
       this.#saving ??= this.#save(owner, owner.takeDueUse());
       this.#answer(owner);
       this.#draws.flush(owner);
@@ -300,7 +312,7 @@ export class OwnedShard {
   }
 
   #passOnLost(): void {
-    const lost = this.#owner?.takeLostShares(this.#options.clock.nowMs()) ?? [];
+    const lost = this.#owner?.takeLosses(this.#options.clock.nowMs()) ?? [];
     if (lost.length > 0) this.#options.onLost(lost);
   }
 
@@ -308,10 +320,10 @@ export class OwnedShard {
   #saveHeldShares(owner: ShardOwner): Promise<void> | undefined {
     const { clock, log, shard } = this.#options;
     const nowMs = clock.nowMs();
-    if (!this.#heldShares.isDue(owner.isHeldSharesDue, nowMs)) return undefined;
-    return this.#heldShares
+    if (!this.#store.heldShares.isDue(owner.isHeldSharesDue, nowMs)) return undefined;
+    return this.#store.heldShares
       .save(owner.takeHeldShares(nowMs), nowMs)
-      .then((saved) => saved && owner.heldSharesSaved(saved, clock.nowMs()))
+      .then((saved) => owner.heldSharesSaved(saved, clock.nowMs()))
       .catch((error: unknown) => log.debug('the shares of sidecars were not saved', { shard, error }))
       .finally(() => {
         this.#savingHeldShares = undefined;
@@ -329,7 +341,7 @@ export class OwnedShard {
   #save(owner: ShardOwner, due: DueUse | undefined): Promise<void> | undefined {
     if (due === undefined) return undefined;
     const { clock, metrics } = this.#options;
-    return this.#use
+    return this.#store.use
       .save(due)
       .then(() => {
         metrics.useWrites.at({ outcome: 'saved' }).add(1);

@@ -12,11 +12,15 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
+import type { FinalState } from './shard-store.ts';
 
 export type OwnedShardsOptions = Omit<
   OwnedShardOptions,
-  'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere'
+  'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
 >;
+
+/** A replica that does not win a lost shard back within this time has lost it to another. */
+const UNSAVED_MS = 60_000;
 
 /** The active policies, parsed. */
 type Planned = {
@@ -29,6 +33,8 @@ type Planned = {
 export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
+  /** The exact state of the shards that were lost a moment ago. */
+  readonly #unsaved = new Map<number, FinalState>();
   #planned: Planned | undefined;
 
   constructor(options: OwnedShardsOptions) {
@@ -104,7 +110,9 @@ export class OwnedShards implements LimitsSource {
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
       return buckets;
     };
-    const owned = new OwnedShard({ ...this.#options, shard, epoch, supportsShares, bucketsElsewhere });
+    const unsaved = this.#unsaved.get(shard);
+    this.#unsaved.delete(shard);
+    const owned = new OwnedShard({ ...this.#options, shard, epoch, supportsShares, bucketsElsewhere, unsaved });
     this.#shards.set(shard, owned);
     this.#applyTo(owned, shard);
   }
@@ -124,8 +132,12 @@ export class OwnedShards implements LimitsSource {
 
   /** Drops the shard at once, because another replica may own it. */
   lost(shard: number): void {
-    this.#shards.get(shard)?.abandon();
+    const state = this.#shards.get(shard)?.abandon();
     this.#shards.delete(shard);
+    if (state === undefined) return;
+    this.#unsaved.set(shard, state);
+    const { epoch } = state;
+    setTimeout(() => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard), UNSAVED_MS).unref();
   }
 
   /** Passes a report to its shard. False if this replica does not own the shard. */

@@ -7,6 +7,7 @@ import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
 import { isExtras } from '../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
+import { isSavedBooks } from '../../core/key/saved-books.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
@@ -75,9 +76,9 @@ export class UseTable {
 
   /**
    * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
-   * keep the usage that was saved ahead. Rejects as `save`.
+   * keep the usage that was saved ahead, and it resolves to false. Rejects as `save`.
    */
-  saveLast({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
+  async saveLast({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<boolean> {
     const keys = new Map<string, number>();
     for (const { ruleId } of [...records, ...forgotten]) keys.set(ruleId, (keys.get(ruleId) ?? 0) + 1);
     const keysOf = ({ ruleId }: BucketName): number => keys.get(ruleId) ?? 0;
@@ -85,7 +86,8 @@ export class UseTable {
     const all = [...records, ...forgotten].sort((a, b) => keysOf(a) - keysOf(b));
     const first = new Set(all.slice(0, MAX_LAST_CHANGES));
     const isFirst = (name: BucketName): boolean => first.has(name);
-    return this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) });
+    await this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) });
+    return all.length <= MAX_LAST_CHANGES;
   }
 
   /**
@@ -134,6 +136,7 @@ const OPTIONAL = {
   setBack: isSetBack,
   chunk: isChunk,
   accounts: isChunkAccounts,
+  books: isSavedBooks,
 };
 
 function readRecord({ key, value }: StoreEntry): UseRecord {

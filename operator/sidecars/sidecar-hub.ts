@@ -274,7 +274,7 @@ export class SidecarHub implements SidecarStreamListener {
     const { register } = this.#options;
     const { instance } = sidecar;
     this.#connected.delete(instance);
-    if (connected.isLeaving) this.markDead(instance);
+    if (connected.isLeaving) this.markDead(instance, 'permanent');
     else register.left(instance);
   }
 
@@ -283,7 +283,6 @@ export class SidecarHub implements SidecarStreamListener {
     const connected = this.#connected.get(instance);
     this.#connected.delete(instance);
     for (const stream of connected?.streams ?? []) stream.end();
-    // First, so that a write-off can name the sidecar.
     this.#options.gone(instance, death);
     this.#options.register.remove(instance);
   }

@@ -4,6 +4,7 @@
 // No owner grants anything to an unregistered sidecar. So a new owner knows whose reports it needs to learn the usage.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
@@ -60,6 +61,8 @@ export class SidecarRegister {
   readonly #registrations = new Map<string, Registration>();
   /** Instance ids by sidecar name. */
   readonly #instances = new Map<string, Set<string>>();
+  /** The names of the instances that were removed last. A write-off may follow some seconds later. */
+  readonly #removed = new BoundedMap<string>(1_024);
   readonly #changed = new Set<number>();
   /** Instances that were declared dead. */
   #forgotten: ReadonlySet<string> = new Set();
@@ -135,7 +138,7 @@ export class SidecarRegister {
   /** NAMESPACE/NAME of a sidecar, or its instance id if it is unknown. */
   nameOf(instance: string): string {
     const registration = this.#registrations.get(instance);
-    return registration === undefined ? instance : nameOf(registration.sidecar);
+    return registration === undefined ? (this.#removed.get(instance) ?? instance) : nameOf(registration.sidecar);
   }
 
   /** True if a sidecar with another name has this instance id. */
@@ -219,6 +222,7 @@ export class SidecarRegister {
     if (registration === undefined) return;
     this.#registrations.delete(instance);
     const name = nameOf(registration.sidecar);
+    this.#removed.set(instance, name);
     this.#instances.get(name)?.delete(instance);
     if (this.#instances.get(name)?.size === 0) this.#instances.delete(name);
     this.#change(registration.part);

@@ -34,6 +34,7 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
+import { heldOf, toMark } from './outstanding.ts';
 import { Overlap } from './overlap.ts';
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
@@ -63,7 +64,7 @@ export class BucketShares implements BucketStatus {
     this.granter = new LeaseGranter(this);
     this.allowances = new AllowanceTable(limitShares.owner.tuning.shares.maxUnacknowledged);
     this.#openedMs = nowMs;
-    this.#period = { endMs: free.periodEndMs, sinceMs: Number.NEGATIVE_INFINITY };
+    this.#period = { endMs: free.periodEndMs, sinceMs: free.periodStartMs(nowMs) };
     this.#headroom = this.#createHeadroom(nowMs);
     free.refill(nowMs);
     // A dead sidecar may have spent from this key without the owner ever seeing it.
@@ -136,7 +137,7 @@ export class BucketShares implements BucketStatus {
       return 0;
     }
     // The last report of the earlier share has not arrived, so its units may have been spent.
-    if (report.bucket > number) this.gone(id, 'permanent', nowMs);
+    if (report.bucket > number) this.gone(id, 'permanent', nowMs, `${id} share ${number}`);
     this.#advance(nowMs);
     const account = this.#accounts.get(id) ?? this.#openAccount(id, report, nowMs);
     // A late report of an earlier session would set the totals back.
@@ -146,17 +147,18 @@ export class BucketShares implements BucketStatus {
     return this.#applyReport(account, report, nowMs);
   }
 
-  /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
-  grantLease(id: string, nowMs: number): void {
+  /** Tops up the sidecar's share with the units that `LeaseGranter` grants. Returns whether there were any. */
+  grantLease(id: string, nowMs: number): boolean {
     const account = this.#accounts.get(id);
-    if (account === undefined) return;
+    if (account === undefined) return false;
     this.#advance(nowMs);
     const units = this.granter.grantLease(account, nowMs);
-    if (units === 0) return;
+    if (units === 0) return false;
     this.free.charge(units);
     account.leasedTotal += units;
     this.#setLeased(account, account.leased + units);
     this.#updateFree(0, nowMs);
+    return true;
   }
 
   /** Builds the next answer to the sidecar; undefined if it has no share. */
@@ -231,10 +233,10 @@ export class BucketShares implements BucketStatus {
     return true;
   }
 
-  /** Settles the share of a sidecar that is certainly dead. Returns the units of it that are lost. */
-  gone(id: string, death: SidecarDeath, nowMs: number): number {
+  /** Settles the share of a sidecar that is certainly dead. `occasion` identifies its write-off. */
+  gone(id: string, death: SidecarDeath, nowMs: number, occasion = id): void {
     const account = this.#accounts.get(id);
-    if (account === undefined) return 0;
+    if (account === undefined) return;
     this.#advance(nowMs);
     const inUse = this.allowances.inUseOf(id);
     // It may have spent all that its allowance refilled, and will never report that.
@@ -243,10 +245,14 @@ export class BucketShares implements BucketStatus {
     // A process that resumes the share will spend it. Units that were returned too would be spent twice.
     const mayResume = isResumed(account.report, death);
     const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
-    const lost = mayResume ? 0 : account.leased - returned;
+    if (this.#limit.isBudget) {
+      const { books } = this.limitShares.owner;
+      const units = heldOf(account) - returned;
+      if (mayResume) books.awaitRestart(this.free.slot, toMark(account, 0), nowMs);
+      else books.writeOff(this.free.slot, { cause: 'sidecar-lost', holder: id, occasion, units });
+    }
     this.#closeAccount(account, nowMs);
     this.#updateFree(returned, nowMs);
-    return lost;
   }
 
   get #limit(): SharedLimit {
@@ -342,15 +348,19 @@ export class BucketShares implements BucketStatus {
     const sinceMs = equalAllowances.inUseOf(id)?.sinceMs ?? this.limitShares.missingSinceMs(nowMs);
     this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
     this.#setLeased(account, held);
-    this.#chargeInherited(id, held + report.spentUnknown, report.periodEndMs);
+    this.#chargeInherited(id, report, nowMs);
     return account;
   }
 
   /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level accounts for them. */
-  #chargeInherited(id: string, units: number, periodEndMs: number): void {
-    if (!this.#limit.isBudget) this.free.charge(this.inheritance.join(id, units));
-    // Units that an earlier owner leased in this period are already saved as used.
-    else if (periodEndMs !== this.#period.endMs) this.free.charge(units);
+  #chargeInherited(id: string, report: ShareReport, nowMs: number): void {
+    const units = Math.max(0, report.level) + report.spentUnknown;
+    const { books } = this.limitShares.owner;
+    this.free.charge(
+      this.#limit.isBudget
+        ? books.confirm(this.free.slot, id, report, nowMs)
+        : this.inheritance.join(id, units),
+    );
     // The bucket is full with them, so it cannot have a partly refilled unit too.
     if (units > 0 && this.inheritance.roomLeft === 0) this.free.roundDown();
   }
@@ -368,7 +378,9 @@ export class BucketShares implements BucketStatus {
     this.free.charge(this.isDisconnected(id) ? overlap.settle(returned) : overlap.end(returned, refilled));
     const spent = Math.max(0, spentOf(report) - spentOf(before));
     this.granter.countUse(id, spent, nowMs);
-    account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);
+    const used = spentOf(report) - report.refunded - (spentOf(before) - before.refunded);
+    account.hourlyUse?.add(used, nowMs);
+    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUse(this.free.slot, used);
     this.granter.returned(id, returned, nowMs);
     account.report = report;
     account.frozen = 0;
@@ -429,6 +441,8 @@ export class BucketShares implements BucketStatus {
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
+    // The saved books still have its mark.
+    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.slot);
   }
 
   /** A negative `units` means that calls used more than they reserved. The owner pays that debt with a lease. */

@@ -56,6 +56,7 @@ type Promised = {
 /** The accounts of all clusters in one shard. Callers wake the owner after `take`, so that it saves them. */
 export class ChunkLedger {
   readonly #tuning: OwnerTuning['hub'];
+  readonly #books: OwnerContext['books'];
   readonly #budgets: Decider['budgets'];
   readonly #durable: DurableUse;
   readonly #tables: LimitTables;
@@ -68,8 +69,9 @@ export class ChunkLedger {
   #startedMs: number | undefined;
   #rules: readonly LimitRule[] = [];
 
-  constructor({ decider, tuning }: OwnerContext, role: ChunkRole & { kind: 'hub' }) {
+  constructor({ decider, tuning, books }: OwnerContext, role: ChunkRole & { kind: 'hub' }) {
     this.#tuning = tuning.hub;
+    this.#books = books;
     this.#budgets = decider.budgets;
     this.#durable = decider.durable as DurableUse; // An owner always saves use.
     this.#tables = decider.ownerBuckets.tables;
@@ -87,7 +89,10 @@ export class ChunkLedger {
     this.#startedMs ??= nowMs;
     this.#rules = rules.filter(({ spansClusters }) => spansClusters);
     for (const rule of this.#rules)
-      for (const { slot } of this.#tables.keys.entriesOf(rule)) this.#changed(slot, nowMs);
+      for (const { slot } of this.#tables.keys.entriesOf(rule)) {
+        this.#writeOffRemoved(slot);
+        this.#changed(slot, nowMs);
+      }
   }
 
   /** Applies a cluster's draw. An earlier one that is still unanswered gets no reply. */
@@ -148,9 +153,24 @@ export class ChunkLedger {
       );
       return { answer: { ...nothing, refusal: 'period' } };
     }
-    const merged = merge(inPeriodOf(report, accountIn(this.#accountsAt(slot), cluster)), report, cluster);
+    const known = accountIn(this.#accountsAt(slot), cluster);
+    if (known !== undefined && known.holder !== holder) this.#writeOff(slot, known, this.#heldIn(slot, known));
+    const merged = merge(inPeriodOf(report, known), report, cluster);
     this.#put(slot, merged);
     return this.#lease(slot, merged, report, nowMs);
+  }
+
+  /** The chunk of a cluster that is no longer listed counts as spent. */
+  #writeOffRemoved(slot: Slot): void {
+    for (const account of this.#accountsAt(slot)) {
+      if (this.#clusters.has(account.cluster) || !this.#isRunning(slot, account) || heldOf(account) === 0) continue;
+      this.#writeOff(slot, account, heldOf(account));
+      this.#put(slot, { ...account, spent: account.leasedTotal - account.returned });
+    }
+  }
+
+  #writeOff(slot: Slot, { cluster, holder }: ChunkAccount, units: number): void {
+    this.#books.writeOff(slot, { cause: 'cluster-lost', holder: cluster, occasion: `${cluster} ${holder}`, units });
   }
 
   #dropEnded(slot: Slot, cluster: string): void {

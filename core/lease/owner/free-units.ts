@@ -22,7 +22,7 @@
 //   it reconnects, having spent 65      level  65   refilled  0   room 535
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
-import { isPeriodMoved } from '../../bucket/budget-rows.ts';
+import { isPeriodMoved, periodStartMs } from '../../bucket/budget-rows.ts';
 import { giveBack, roundDown, setLeased } from '../../bucket/lease-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
@@ -98,9 +98,10 @@ export class FreeUnits {
     return this.#tables.buckets.missingOf(this.slot);
   }
 
-  /** For a budget over all clusters, the units that the hub and other clusters have left. Otherwise 0. */
+  /** For a budget, the units that are unconfirmed, or that the hub and other clusters have left. */
   get outside(): number {
-    return this.#tables.standings.outsideOf(this.slot);
+    const { standings } = this.#tables;
+    return standings.outsideOf(this.slot) + standings.unconfirmedOf(this.slot);
   }
 
   /** The bound of all shares together. Shares outlast their period, and the hub sets only this much aside for them. */
@@ -114,14 +115,16 @@ export class FreeUnits {
     return this.#tables.buckets.periodEndMs(this.slot);
   }
 
+  /** When a budget's period began, in monotonic time; -Infinity for other limits. */
+  periodStartMs(nowMs: number): number {
+    const { buckets } = this.#tables;
+    if (!this.limit.isBudget) return Number.NEGATIVE_INFINITY;
+    return nowMs - buckets.wallMs(nowMs) + periodStartMs(buckets, this.slot, nowMs);
+  }
+
   /** True if the last change of `periodEndMs` did not reset the budget. */
   get isPeriodMoved(): boolean {
     return isPeriodMoved(this.#tables.buckets, this.slot);
-  }
-
-  /** True if units were spent or leased that must be saved before a sidecar is notified. */
-  get isUnsaved(): boolean {
-    return this.#tables.isUnsaved(this.slot);
   }
 
   /** True if calls are queued for this bucket. */

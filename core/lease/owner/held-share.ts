@@ -1,7 +1,6 @@
 // What a sidecar holds of one key of a budget or a concurrency limit.
 // Invariant: a budget's units count as spent until the sidecar returns them, so they are written off if it is lost.
 
-import type { BudgetFigures } from '../../budgets/budget-action.ts';
 import type { BucketName } from '../../key/durable-use.ts';
 
 export type HeldShare = {
@@ -13,9 +12,6 @@ export type HeldShare = {
   /** The sidecar keeps its share across a restart. */
   readonly persists: boolean;
 };
-
-/** Units that were lost with their sidecar, and the status of their budget afterwards. */
-export type LostShare = HeldShare & { readonly figures: BudgetFigures };
 
 /** `process`: a new process may resume the sidecar's saved state. `permanent`: its pod or machine is gone. */
 export type SidecarDeath = 'process' | 'permanent';

@@ -2,6 +2,7 @@
 
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitRule } from '../../policy/plan.ts';
+import type { ShardBooks } from './shard-books.ts';
 import type { Takeover } from './takeover.ts';
 import type { OwnerTuning } from './tuning.ts';
 
@@ -9,6 +10,7 @@ export type OwnerContext = {
   /** Holds the buckets, and decides reserve requests. */
   readonly decider: Decider;
   readonly takeover: Takeover;
+  readonly books: ShardBooks;
   readonly tuning: OwnerTuning;
   /** Schedules a reply with the sidecar's shares. */
   notify(sidecar: string): void;

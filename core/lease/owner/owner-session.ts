@@ -11,6 +11,9 @@ import { ReserveRequests } from './reserve-requests.ts';
 /** The sessions with a reply pending, now or after a save. It spares each report a scan of thousands. */
 export type PendingSessions = Set<OwnerSession>;
 
+/** The buckets that a finished call used, and the version of the saved use when it was settled. */
+export type SettledCall = { readonly slots: Chain['slots']; readonly version: number };
+
 /** Collects what goes into the next reply. */
 export class OwnerSession {
   readonly sidecar: string;
@@ -32,8 +35,8 @@ export class OwnerSession {
   #holdsMs = 0;
   readonly #answers: ReserveReply[] = [];
   readonly #ended: number[] = [];
-  /** Ends to acknowledge once their use is saved, with the buckets that the calls used. */
-  readonly #unsavedEnds = new Map<number, Chain>();
+  /** Ends to acknowledge once their use is saved. */
+  readonly #unsavedEnds = new Map<number, SettledCall>();
 
   constructor(sidecar: string, number: number, pending: PendingSessions, nowMs: number) {
     this.sidecar = sidecar;
@@ -68,7 +71,7 @@ export class OwnerSession {
   }
 
   /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
-  end(id: number, spent: Chain | undefined): void {
+  end(id: number, spent: SettledCall | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
     // A repeated end must not be acknowledged before the first one is saved.
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
@@ -76,7 +79,7 @@ export class OwnerSession {
   }
 
   /** Queues the acknowledgements whose use is now saved. */
-  acknowledge(isUnsaved: (spent: Chain) => boolean): void {
+  acknowledge(isUnsaved: (spent: SettledCall) => boolean): void {
     for (const [id, spent] of this.#unsavedEnds) {
       if (isUnsaved(spent)) continue;
       this.#unsavedEnds.delete(id);

@@ -17,7 +17,8 @@ import type { DueUse } from '../../key/durable-use.ts';
 import { GRANT_MEMORY_MS } from '../protocol/safety.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { OwnerContext } from './owner-context.ts';
-import { type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
+import { budgetChargesOf, type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
+import type { ShardBooks } from './shard-books.ts';
 import type { ShardShares } from './shard-shares.ts';
 
 /** The grants of one shard. */
@@ -25,17 +26,19 @@ export class ReserveGrants {
   readonly #decider: Decider;
   readonly #manyRecords: number;
   readonly #shares: Pick<ShardShares, 'settled'>;
-  /** Grants that have not been sent yet. */
-  readonly #unsaved = new Set<OpenRequest>();
+  readonly #books: ShardBooks;
+  /** Grants that have not been sent yet, each with the version of the saved use when it was charged. */
+  readonly #unsaved = new Map<OpenRequest, number>();
   /** Grants in flight, in the order in which they expire. */
   readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
   #isSaving = false;
   #due: DueUse | undefined;
 
-  constructor({ decider, tuning }: OwnerContext, shares: Pick<ShardShares, 'settled'>) {
+  constructor({ decider, tuning, books }: OwnerContext, shares: Pick<ShardShares, 'settled'>) {
     this.#decider = decider;
     this.#manyRecords = tuning.shard.manyRecords;
     this.#shares = shares;
+    this.#books = books;
   }
 
   /** Records that the decider has allowed a request. */
@@ -44,9 +47,14 @@ export class ReserveGrants {
     const shadow = decision.shadow && toSharedDenial(decision.shadow, chain.rules);
     this.#decider.reservations.withhold(reservation, nowMs);
     open.isWithheld = true;
-    const limits = this.#decider.standings
-      .ofChain(chain, nowMs)
-      .map(({ rule, remaining }) => ({ rule: rule.id, remaining }));
+    const limits = this.#decider.standings.ofChain(chain, nowMs).map(({ rule, remaining }, at) => {
+      if (rule.shape.calendar === undefined) return { rule: rule.id, remaining };
+      return {
+        rule: rule.id,
+        remaining,
+        charged: this.#decider.reservations.budgetChargeAt(reservation, at),
+      };
+    });
     const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
     open.state = {
       kind: 'granted',
@@ -54,7 +62,7 @@ export class ReserveGrants {
       chain,
       answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens, shadow },
     };
-    this.#unsaved.add(open);
+    this.#unsaved.set(open, this.#decider.durable?.version ?? 0);
   }
 
   /** The grant that was already sent for this request, so that it can be sent again; undefined if there is none. */
@@ -75,14 +83,18 @@ export class ReserveGrants {
       this.release((this.#inFlight.shift() as { open: OpenRequest }).open, nowMs);
   }
 
-  /** Extends the reservation of a long call, counted from when its sidecar was last seen. */
-  renew({ state }: OpenRequest, lastSeenMs: number, nowMs: number): void {
-    if (state.kind === 'granted')
-      this.#decider.reservations.renew(
-        state.reservation,
-        lastSeenMs + RESERVATION_DEADLINE_MS - nowMs,
-        nowMs,
-      );
+  /** Extends the reservation of a long call, counted from when its sidecar was last seen. Writes off an expired one. */
+  renew(open: OpenRequest, lastSeenMs: number, nowMs: number): void {
+    if (open.state.kind !== 'granted') return;
+    const ttlMs = lastSeenMs + RESERVATION_DEADLINE_MS - nowMs;
+    if (ttlMs <= 0) this.writeOff(open, `${open.sidecar} silent ${lastSeenMs}`);
+    this.#decider.reservations.renew(open.state.reservation, ttlMs, nowMs);
+  }
+
+  /** Writes off what a call has reserved of budgets. Call it before the call is settled without a report. */
+  writeOff(open: OpenRequest, occasion: string): void {
+    for (const { slot, units } of budgetChargesOf(open, this.#decider))
+      this.#books.writeOff(slot, { cause: 'sidecar-lost', holder: open.sidecar, occasion, units });
   }
 
   /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
@@ -100,11 +112,11 @@ export class ReserveGrants {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
     if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
     const saved: OpenRequest[] = [];
-    for (const open of this.#unsaved) {
+    for (const [open, version] of this.#unsaved) {
       const { state } = open;
       if (state.kind !== 'granted') throw new Error('only what is granted waits to be saved');
       // If the owner died now, the next one would grant these units again.
-      if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots)) continue;
+      if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots, version)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
       this.#inFlight.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
@@ -129,7 +141,7 @@ export class ReserveGrants {
   /** Call this after the write has failed. Returns the waiting grants that must end: all but those of running calls. */
   useNotSaved(): readonly OpenRequest[] {
     this.#isSaving = false;
-    return [...this.#unsaved].filter(({ request }) => !request.isRunning);
+    return [...this.#unsaved.keys()].filter(({ request }) => !request.isRunning);
   }
 
   #countUse(

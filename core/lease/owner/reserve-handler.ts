@@ -303,7 +303,8 @@ export class ReserveHandler {
     const open = session.requests.open.get(id);
     session.requests.end(id);
     if (open !== undefined) this.close(open, used, nowMs);
-    session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
+    const version = this.#owner.decider.durable?.version ?? 0;
+    session.end(id, open?.state.kind === 'granted' ? { slots: open.state.chain.slots, version } : undefined);
   }
 }
 

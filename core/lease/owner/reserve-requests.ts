@@ -2,8 +2,10 @@
 // Scale and Low Latency", SOSP 2015). Invariant: each is decided once and ended once, however often it arrives. Reports
 // are applied in order, so a request never arrives again after its end.
 
+import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';
+import type { Decider } from '../../decide/decider.ts';
 import { type HeldCall, MAX_HELD } from '../../queue/hold-queue.ts';
 import type { ReserveReply, ReserveRequest } from '../protocol/reserve-messages.ts';
 
@@ -36,6 +38,17 @@ export type OpenRequest = {
 /** How long the request has been held because it did not fit. */
 export function heldMsOf({ state }: OpenRequest, nowMs: number): number {
   return state.kind === 'held' ? nowMs - state.held.joinedAtMs : 0;
+}
+
+/** What a granted request has reserved of budgets. Nothing once its reservation has expired. */
+export function budgetChargesOf(
+  { state }: OpenRequest,
+  { reservations }: Decider,
+): { readonly slot: Slot; readonly units: number }[] {
+  if (state.kind !== 'granted') return [];
+  return [...state.chain.slots]
+    .map((slot, at) => ({ slot, units: reservations.budgetChargeAt(state.reservation, at) }))
+    .filter(({ units }) => units > 0);
 }
 
 /** The numbers of running and waiting calls that a sidecar has under one rule. */

@@ -5,6 +5,7 @@
 //
 // For a change of owner, read takeover.ts, limit-shares.ts, bucket-shares.ts and free-units.ts, in that order.
 
+import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import { Decider } from '../../decide/decider.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
@@ -16,12 +17,14 @@ import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts'
 import type { ShareAnswers } from '../protocol/share-messages.ts';
 import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
-import { type HeldShare, isOfSlots, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
+import { type HeldShare, isOfSlots, isResumed, type SidecarDeath } from './held-share.ts';
+import { findOutstanding } from './outstanding.ts';
 import type { OwnerContext } from './owner-context.ts';
 import { OwnerSession, type PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
 import type { RequestCount } from './reserve-requests.ts';
+import { type KeyLoss, ShardBooks } from './shard-books.ts';
 import { type LeasedShare, ShardShares } from './shard-shares.ts';
 import { SlotLeases } from './slot-leases.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
@@ -59,8 +62,7 @@ export class ShardOwner {
   readonly #takeover: Takeover;
   /** What missing sidecars hold of budgets from an earlier owner, by sidecar. */
   readonly #inherited = new Map<string, readonly HeldShare[]>();
-  /** Shares that are lost, until `takeLostShares`. */
-  readonly #lost: HeldShare[] = [];
+  readonly #books: ShardBooks;
   #wokenAtMs: number;
   #revision = -1;
   #priority = new CappedPriority();
@@ -77,7 +79,9 @@ export class ShardOwner {
     this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
     this.#tuning = start.tuning ?? OWNER_TUNING;
+    this.#books = new ShardBooks(this.#decider, this.#takeover, start);
     const context: OwnerContext = {
+      books: this.#books,
       decider: this.#decider,
       takeover: this.#takeover,
       tuning: this.#tuning,
@@ -170,6 +174,7 @@ export class ShardOwner {
     this.#priority = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(this.holder === undefined ? policySet : toDrawn(policySet), nowMs);
     this.#takeover.claim(this.rules);
+    this.#books.apply(nowMs);
     this.#applyToShares(nowMs);
     this.#decideAndReply(nowMs);
   }
@@ -198,7 +203,7 @@ export class ShardOwner {
     // A sidecar's first report lists all its allowances and shares. With `toldRunning`, its running calls are known too.
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.take(sidecar, session, report, nowMs);
-    if (report.leaving) this.gone(sidecar, nowMs);
+    if (report.leaving) this.gone(sidecar, nowMs, 'permanent');
     // Returned units go to waiting calls first.
     this.#handler.decideWaiting(nowMs);
     this.#shares.grantLeases(sidecar, nowMs);
@@ -213,32 +218,38 @@ export class ShardOwner {
     return true;
   }
 
-  /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
+  /** Removes a sidecar that died or left. Its open calls are written off, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
-    const lost = this.#shares.gone(sidecar, death, nowMs);
+    this.#shares.gone(sidecar, death, nowMs);
     this.#slots.gone(sidecar, nowMs);
     const inherited = this.#inherited.get(sidecar) ?? [];
-    this.#lost.push(...lost, ...inherited.filter((share) => !isResumed(share, death)));
+    const lost = inherited.filter((share) => !isResumed(share, death));
+    this.#books.writeOffShares(lost, nowMs);
+    // Its next process may not have reported yet.
+    if (lost.length < inherited.length) this.#books.postpone(nowMs);
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;
     this.#sessions.delete(sidecar);
     this.#pending.delete(session);
-    for (const open of session.requests.open.values()) this.#handler.close(open, undefined, nowMs);
+    for (const open of session.requests.open.values()) {
+      this.#grants.writeOff(open, sidecar);
+      this.#handler.close(open, undefined, nowMs);
+    }
     this.#decideAndReply(nowMs);
   }
 
-  /** Takes the shares of budgets that were lost with their sidecars. Each is returned once. */
-  takeLostShares(nowMs: number): readonly LostShare[] {
-    if (this.#revision < 0) return [];
-    const { budgets, ownerBuckets } = this.#decider;
-    return this.#lost.splice(0).flatMap((share) => {
-      const slot = budgets.find(share.bucket, nowMs);
-      if (typeof slot === 'string') return [];
-      const figures = budgets.figuresOf(slot, nowMs);
-      // A share from an earlier owner costs nothing once its period is over.
-      return ownerBuckets.tables.buckets.periodEndMs(slot) === share.periodEndMs ? { ...share, figures } : [];
-    });
+  /**
+   * Returns or writes off the units of budgets that no sidecar has confirmed. Call it at least every second, but only
+   * while reports are taken.
+   */
+  reconcile(nowMs: number): void {
+    if (this.#books.reconcile(nowMs)) this.#decideAndReply(nowMs);
+  }
+
+  /** Takes what was written off of budgets. Each loss is returned once. */
+  takeLosses(nowMs: number): readonly KeyLoss[] {
+    return this.#books.takeLosses(nowMs);
   }
 
   /**
@@ -319,7 +330,8 @@ export class ShardOwner {
    * write is running. After the write, call `useSaved` or `useNotSaved`.
    */
   takeDueUse(): DueUse | undefined {
-    return this.#grants.takeDueUse();
+    const due = this.#grants.takeDueUse();
+    return due && this.#withBooks(due, false);
   }
 
   /** Call this after the write has succeeded. */
@@ -336,7 +348,8 @@ export class ShardOwner {
 
   /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
   exactUse(nowMs: number): DueUse | undefined {
-    return this.#decider.durable?.exact(nowMs);
+    const exact = this.#decider.durable?.exact(nowMs);
+    return exact && this.#withBooks(exact, true);
   }
 
   /** The use of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
@@ -344,6 +357,22 @@ export class ShardOwner {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
+  }
+
+  #withBooks(due: DueUse, isFinal: boolean): DueUse {
+    const { buckets } = this.#decider.ownerBuckets.tables;
+    const { maxMarks, maxFinalMarks } = this.#tuning.budgets;
+    const outstandingOf = findOutstanding(this.accounts);
+    const records = due.records.map((record, at) => {
+      const slot = due.slots[at] as Slot;
+      if (!buckets.isBudget(slot)) return record;
+      const outstanding = outstandingOf(slot);
+      const books = isFinal
+        ? this.#books.toSaved(slot, outstanding, maxFinalMarks)
+        : this.#books.toSaved(slot, { ...outstanding, isComplete: false }, maxMarks);
+      return { ...record, books };
+    });
+    return { ...due, records };
   }
 
   /** The timer may be late, so that reports are read first. */
@@ -428,7 +457,7 @@ export class ShardOwner {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
     for (const session of this.#pending)
-      session.acknowledge((spent) => this.#decider.durable?.isUnsaved(spent.slots) === true);
+      session.acknowledge(({ slots, version }) => this.#decider.durable?.isUnsaved(slots, version) === true);
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
   }

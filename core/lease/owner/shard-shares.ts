@@ -74,6 +74,8 @@ type SidecarAccount = {
   unknown: readonly EqualAllowanceReport[];
   /** Answers for keys that have no bucket of their own here. */
   overflowed: ShareAnswer[];
+  /** The version of the saved use at its last report or lease. Its answers wait for a later one. */
+  version: number;
 };
 
 export class ShardShares {
@@ -207,6 +209,7 @@ export class ShardShares {
     account.unknown = equalParts.filter(({ rule }) => this.#limits?.has(rule) !== true);
     account.closed = shares.filter(({ isOver }) => isOver).map(({ bucket }) => bucket);
     account.overflowed = [];
+    account.version = this.#version;
     for (const report of equalParts) {
       const limitShares = this.#limits?.get(report.rule);
       if (limitShares === undefined) continue;
@@ -220,7 +223,10 @@ export class ShardShares {
 
   /** Tops up the shares that are due to this sidecar. Call it after the requests in its report are decided. */
   grantLeases(sidecar: string, nowMs: number): void {
-    for (const bucket of this.#accounts.get(sidecar)?.dueBuckets ?? []) bucket.grantLease(sidecar, nowMs);
+    const account = this.#accounts.get(sidecar);
+    if (account === undefined) return;
+    for (const bucket of account.dueBuckets)
+      if (bucket.grantLease(sidecar, nowMs)) account.version = this.#version;
   }
 
   /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
@@ -238,7 +244,8 @@ export class ShardShares {
     const account = this.#accountOf(sidecar);
     const { dueBuckets, dueLimits, closed, unknown } = account;
     const buckets = [...dueBuckets];
-    if (buckets.some(({ free }) => free.isUnsaved)) return undefined;
+    const slots = buckets.map(({ free }) => free.slot);
+    if (this.#owner.decider.durable?.isUnsaved(slots, account.version)) return undefined;
     const equalParts = [...dueLimits].flatMap(
       (limitShares) =>
         limitShares.answer(sidecar, this.#onlyBuckets.get(limitShares)?.isCalm(nowMs) ?? true, nowMs) ?? [],
@@ -259,18 +266,12 @@ export class ShardShares {
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Removes a sidecar that died or holds nothing any more. Returns what is lost of budgets. */
-  gone(sidecar: string, death: SidecarDeath, nowMs: number): HeldShare[] {
+  /** Removes a sidecar that died or holds nothing any more. */
+  gone(sidecar: string, death: SidecarDeath, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
-    if (account === undefined) return [];
+    if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    const lost = [...account.buckets.values()].flatMap((bucket) => {
-      const held = this.#heldOf(sidecar, bucket);
-      const units = bucket.gone(sidecar, death, nowMs);
-      return held === undefined || units === 0
-        ? []
-        : { ...held, units, periodEndMs: bucket.free.periodEndMs };
-    });
+    for (const bucket of account.buckets.values()) bucket.gone(sidecar, death, nowMs);
     for (const bucket of account.oldLeases)
       if (this.#buckets.get(bucket.free.slot) === bucket)
         bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.oldLeases, nowMs);
@@ -278,7 +279,6 @@ export class ShardShares {
       this.#chargeAll(limitShares, limitShares.gone(sidecar, nowMs), nowMs);
       this.#notifyChanged(limitShares);
     }
-    return lost;
   }
 
   /** Detects disconnected sidecars and closes unused accounts. `reported` counts the sidecars that have reported. */
@@ -291,6 +291,10 @@ export class ShardShares {
     }
     for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
     if (nowMs >= this.#closedMs + this.#owner.tuning.shard.closeMs) this.#close(nowMs);
+  }
+
+  get #version(): number {
+    return this.#owner.decider.durable?.version ?? 0;
   }
 
   /** What the sidecar holds of a budget; undefined for a rate, or if it holds nothing. */
@@ -431,6 +435,7 @@ export class ShardShares {
       closed: [],
       unknown: [],
       overflowed: [],
+      version: 0,
     };
     this.#accounts.set(sidecar, account);
     return account;

@@ -20,6 +20,8 @@ export type OwnerStart = {
   readonly isFirst: boolean;
   /** Use that earlier owners saved. */
   readonly saved: readonly UseRecord[];
+  /** The previous owner saved its exact use, and no other has served the shard since. */
+  readonly isFinal?: boolean | undefined;
   /** All other use, if the previous owner ended gracefully. Buckets that are not listed are full. */
   readonly handedOver?: readonly UseRecord[] | undefined;
   /**

@@ -57,7 +57,7 @@ export const OWNER_TUNING = {
     /** It leaves at most what refills in this time, so that any sidecar can have the last units of a slow limit. */
     refillMs: 60_000,
   },
-  /** The size of a share or a chunk of a budget, which is lost with its holder. */
+  /** The size of a share or a chunk of a budget, which is lost with its holder; and the books. */
   budgets: {
     /** A holder that uses little may have this many calls: five, with its slack. */
     fewCalls: 4.5,
@@ -67,6 +67,9 @@ export const OWNER_TUNING = {
     maxIntervalMs: 300_000,
     /** A pace is measured over at least this time. */
     minPaceMs: 30_000,
+    /** The most shares whose state is saved with a budget: in each write, and in the last one of an owner. */
+    maxMarks: 128,
+    maxFinalMarks: 4_096,
   },
   recall: {
     /** The longest that a call waits for recalled units. */

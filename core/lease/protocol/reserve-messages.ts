@@ -121,8 +121,12 @@ export type SidecarReport = ShareReports & {
   readonly leaving: boolean;
 };
 
-/** Units left under a limit. An estimate for views and response headers. */
-export type RemainingUnits = { readonly rule: string; readonly remaining: number };
+/** Units left under a limit: an estimate for views and response headers. `charged`: what a grant took from a budget. */
+export type RemainingUnits = {
+  readonly rule: string;
+  readonly remaining: number;
+  readonly charged?: number;
+};
 
 /** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
 export type Shortfall = WaitCauses & {

@@ -95,6 +95,12 @@ export const BUDGET_FILL_MS = 360_000;
  */
 export const BUDGET_MARGIN_MS = 1_900;
 
+/**
+ * After a restore, the most that sidecars may hold of a budget stays set aside at least this long. Those that started
+ * after the backup are unknown until they connect, and the kubelet may need 90 s to deliver a new CA to them.
+ */
+export const RESTORE_MARGIN_MS = 120_000;
+
 // ---- Upgrades ----
 
 /** A sidecar of an earlier version uses a timed lease for 10 s, and then its allowance for 10 minutes. */

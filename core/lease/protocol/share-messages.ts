@@ -71,6 +71,12 @@ export type ShareReport = AllowanceReport & {
   readonly refunded: number;
   /** The time since the oldest call was allowed whose refund the owner may not have received. */
   readonly refundAgeMs: number;
+  /**
+   * For a budget: what calls have been charged in all, from the share and through grants, is `settled + open`. Running
+   * calls may still refund `open`. Sidecars of earlier versions send neither.
+   */
+  readonly settled?: number | undefined;
+  readonly open?: number | undefined;
   /** The usual and the largest cost of a call. */
   readonly typical: number;
   readonly largest: number;
@@ -141,4 +147,9 @@ export const NO_SHARE_ANSWERS: ShareAnswers = { equalParts: [], shares: [], clos
 /** The leased units that a sidecar has spent. */
 export function spentOf({ leasedTotal, returned, level }: ShareReport): number {
   return leasedTotal - returned - level;
+}
+
+/** The units that finished calls have used. For a sidecar of an earlier version: those that they took from the share. */
+export function settledOf(report: ShareReport): number {
+  return report.settled ?? spentOf(report) - report.refunded;
 }

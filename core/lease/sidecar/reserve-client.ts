@@ -19,6 +19,7 @@ import {
 } from '../protocol/reserve-messages.ts';
 import { GRANT_MS } from '../protocol/safety.ts';
 import type { BucketOfCall } from '../protocol/share-messages.ts';
+import type { FinalUse, GrantTally } from './grant-tally.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
@@ -41,10 +42,9 @@ type SentRequest = {
   charged: CostVector | undefined;
   /** Set if the call has ended before the new owner acknowledged it as running. */
   over: FinalUse | undefined;
+  /** Set once the call is granted under a budget. */
+  tally?: GrantTally | undefined;
 };
-
-/** What a call used in total; undefined means as reserved. */
-type FinalUse = { readonly used: CostVector | undefined };
 
 /** `isUrgent`: the end frees or costs units. Other ends wait for the next report. */
 type OpenEnd = {
@@ -53,6 +53,7 @@ type OpenEnd = {
   readonly over: FinalUse;
   readonly end: ReserveEnd;
   sentMs: number;
+  isCounted?: boolean;
 };
 
 /** Not sent yet, or to be sent again at once. */
@@ -113,6 +114,7 @@ export class ReserveClient {
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
+    open.tally?.end({ used }, open.sinceMs);
     // The new owner does not know the call yet. It would drop the end, and with it the use beyond the reservation.
     if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
@@ -164,6 +166,7 @@ export class ReserveClient {
     for (const [seq, sentMs] of this.#sentMs) if (sentMs + GRANT_MS <= nowMs) this.#sentMs.delete(seq);
     this.#sentMs.set(this.#seq, nowMs);
     this.#lastReportMs = nowMs;
+    const ends = this.#takeEnds(nowMs);
     const { equalParts = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
     const topUps = this.#takeTopUps(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
@@ -184,7 +187,7 @@ export class ReserveClient {
       decided,
       endedBelow: Math.min(firstOf(this.#byNumber)?.request.id ?? this.#nextNumber, ...this.#ends.keys()),
       asks,
-      ends: this.#takeDue(this.#ends.values(), REPORT_BOUNDS.ends, nowMs).map(({ end }) => end),
+      ends,
       topUps,
       leases: [],
       equalParts,
@@ -201,6 +204,21 @@ export class ReserveClient {
     const due = [...items].filter(({ sentMs }) => sentMs + this.#tuning.retryMs <= nowMs).slice(0, most);
     for (const item of due) item.sentMs = nowMs;
     return due;
+  }
+
+  /** The ends for the next report. One that a share has counted is repeated in every report: see `GrantTally`. */
+  #takeEnds(nowMs: number): ReserveEnd[] {
+    if (this.#ends.size === 0) return [];
+    const all = [...this.#ends.values()];
+    const counted = all.filter(({ isCounted }) => isCounted);
+    const others = all.filter(({ isCounted }) => !isCounted);
+    const ends = [...counted, ...this.#takeDue(others, REPORT_BOUNDS.ends - counted.length, nowMs)];
+    for (const end of ends) {
+      end.sentMs = nowMs;
+      end.isCounted = end.open.tally !== undefined;
+      end.open.tally?.sendEnd(end.over, nowMs);
+    }
+    return ends.map(({ end }) => end);
   }
 
   #takeTopUps(hasSlotShares: boolean): ReserveTopUp[] {
@@ -257,7 +275,10 @@ export class ReserveClient {
     this.#decidedDueMs = DUE;
   }
 
-  #add(known: Pick<SentRequest, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over'>, isRunning: boolean): void {
+  #add(
+    known: Pick<SentRequest, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over' | 'tally'>,
+    isRunning: boolean,
+  ): void {
     const { id, wanted } = known;
     const cost = isRunning ? slotsOf(wanted.cost) : wanted.cost;
     const request = {
@@ -303,6 +324,7 @@ export class ReserveClient {
     this.#decided.push(request.id);
     this.#waiting.delete(request.id);
     open.isGranted = true;
+    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, answer.limits);
     if (open.over !== undefined) this.end(id, open.over.used);
     return request.isRunning ? undefined : { ...answer, id };
   }
@@ -324,6 +346,7 @@ export class ReserveClient {
     const over = ends.map((end) => ({ ...end.open, over: end.over }));
     const known = [...over, ...opens].map((open) => ({ ...open, charged: chargedOf(open) }));
     known.sort((a, b) => Number(b.charged !== undefined) - Number(a.charged !== undefined));
+    for (const open of known) open.tally?.changeOwner(open.over, nowMs);
     for (const open of known)
       if (open.over === undefined || hasMore(open.over, open.charged))
         this.#add(open, open.charged !== undefined);

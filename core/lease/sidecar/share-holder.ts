@@ -9,11 +9,17 @@ import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { nameLengthOf, REPORT_BOUNDS, type ReserveRequest } from '../protocol/reserve-messages.ts';
+import {
+  nameLengthOf,
+  REPORT_BOUNDS,
+  type RemainingUnits,
+  type ReserveRequest,
+} from '../protocol/reserve-messages.ts';
 import type { ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
-import { toSharedCall } from '../protocol/shared-call.ts';
+import { type SharedCall, toSharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
+import { GrantTally } from './grant-tally.ts';
 import { callFor, type SavedShare, type Self } from './saved-share.ts';
 import { Share, type ShareContext } from './share.ts';
 import { SlotHolder } from './slot-holder.ts';
@@ -27,7 +33,7 @@ export type SavedShares = {
 };
 
 /** The tables that the holders of all shards have in common. */
-export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
+export type HolderTables = Pick<ShareContext, 'buckets' | 'standings' | 'reservedOf'> & {
   readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf' | 'ruleAt'>;
   /** By slot. */
   readonly shares: (Share | undefined)[];
@@ -74,6 +80,7 @@ export class ShareHolder {
       buckets: tables.buckets,
       standings: tables.standings,
       keys: tables.keys,
+      reservedOf: tables.reservedOf,
       tuning,
       nextSession: () => ++this.#lastSession,
       persists: () => this.#save !== undefined,
@@ -163,6 +170,16 @@ export class ShareHolder {
         this.tuning.smallGrants * units <= equal.limit.burst && equal.limit.fillMs >= this.tuning.retryMs;
       return isLittle && (used === undefined || used[equal.rule.unitIndex] === units);
     });
+  }
+
+  /** The tally of a call that was just granted; undefined unless it is charged to a budget that can have shares. */
+  tallyOf(call: SharedCall, limits: readonly RemainingUnits[]): GrantTally | undefined {
+    const charges = limits.flatMap(({ rule: id, charged }) => {
+      const rule = this.#limits.get(id)?.rule;
+      if (rule === undefined || charged === undefined) return [];
+      return { rule, reserved: charged, findShare: (nowMs: number) => this.#findShare(id, call, nowMs) };
+    });
+    return charges.length === 0 ? undefined : new GrantTally(charges);
   }
 
   /** Call this every `tickMs`. */
@@ -259,6 +276,11 @@ export class ShareHolder {
       if (this.#tables.shares[slot] === undefined)
         this.open({ rule, slot, call }, false, nowMs)?.resume(saved, nowMs);
     }
+  }
+
+  #findShare(ruleId: string, call: SharedCall, nowMs: number): Share | undefined {
+    const rule = this.#limits.get(ruleId)?.rule;
+    return rule && this.#tables.shares[this.#tables.keys.slotOf(rule, toWholeCall(call), nowMs)];
   }
 
   #setLimits(limits: readonly EqualAllowance[]): void {

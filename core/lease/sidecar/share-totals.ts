@@ -11,6 +11,11 @@ export class ShareTotals {
   returned = 0;
   refilled = 0;
   refunded = 0;
+  /** For a budget: what granted calls are counted with, and the reservations of earlier owners among that. */
+  granted = 0;
+  inherited = 0;
+  /** The part of `leasedTotal` that an earlier process had spent. */
+  spentEarlier = 0;
   /** When the oldest call was allowed whose refund has not been reported yet. */
   #refundSinceMs = NEVER;
   /** The last report, the unacknowledged ones, and the last acknowledged one. */
@@ -81,6 +86,13 @@ export class ShareTotals {
       refunded: this.refunded,
       refundAgeMs: Math.max(0, nowMs - sinceMs),
     } satisfies Partial<ShareReport>;
+  }
+
+  /** The totals that only a budget reports. `open`: the units of the share that running calls may refund. */
+  toBooks(level: number, open: number): Pick<ShareReport, 'settled' | 'open'> {
+    const charged =
+      this.leasedTotal - this.spentEarlier - this.returned - this.refunded - level + this.granted;
+    return { settled: charged - open - this.inherited, open: open + this.inherited };
   }
 
   /** Records that this report is sent. Beyond `maxUnanswered`, it replaces the previous one. */

@@ -50,6 +50,8 @@ export type ShareContext = AllowanceContext & {
   readonly buckets: BucketTable;
   readonly standings: Standings;
   readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
+  /** The units of a bucket that open calls have reserved. */
+  reservedOf(slot: Slot): number;
   /** Is state saved for the next start? */
   persists(): boolean;
   /** Makes a report due at once. */
@@ -181,10 +183,25 @@ export class Share {
     this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
+  /** Counts units of a granted call, and puts the share into the next report. See `GrantTally`. */
+  countGranted(units: number): void {
+    this.totals.granted += units;
+    this.#hurry();
+  }
+
+  /** Ends a call that an earlier owner had `reserved` units for. The `unused` ones go to the present owner. */
+  endInherited(reserved: number, unused: number, sinceMs: number): void {
+    this.totals.inherited -= reserved;
+    if (unused > 0) this.totals.refund(unused, sinceMs);
+    this.#hurry();
+  }
+
   /** See `FallbackAllowance.isDue`. */
   isDue(isSending: boolean, nowMs: number): boolean {
     this.#fallBackIfExpired(nowMs);
     if (this.byUse.isDue(isSending, nowMs)) return true;
+    // A new owner writes off the shares of budgets that the first report lacks.
+    if (isSending && this.#limit.isBudget && this.byUse.acked === 0) return true;
     const sinceMs = nowMs - this.byUse.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
     const level = this.levelAt(nowMs);
@@ -308,7 +325,8 @@ export class Share {
     this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
-    this.totals.leasedTotal = saved.level + (isBudget ? saved.spent : 0);
+    this.totals.spentEarlier = isBudget ? saved.spent : 0;
+    this.totals.leasedTotal = saved.level + this.totals.spentEarlier;
     this.totals.refilled = isBudget ? 0 : saved.spent;
     this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
     this.#setBucket(0, burst + this.#frozen, nowMs);
@@ -501,6 +519,7 @@ export class Share {
 
   #toReport(nowMs: number): ShareReport {
     const { session, acked, allowance: part } = this.byUse;
+    const level = this.levelAt(nowMs);
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
@@ -513,7 +532,8 @@ export class Share {
       isIdle: nowMs - this.calledAtMs >= this.#context.tuning.idleMs,
       persists: this.#context.persists(),
       isOver: false,
-      ...this.totals.toReport(this.levelAt(nowMs), nowMs),
+      ...this.totals.toReport(level, nowMs),
+      ...(this.#limit.isBudget && this.totals.toBooks(level, this.#context.reservedOf(this.name.slot))),
     };
   }
 }

@@ -1,4 +1,4 @@
-// Records a Kubernetes event on a policy when a share of one of its budgets is lost with a sidecar.
+// Records a Kubernetes event on a policy when units of one of its budgets are written off.
 
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { type BudgetLoss, describeLoss } from '../../../core/notices/write-off-notices.ts';

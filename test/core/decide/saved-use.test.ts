@@ -140,7 +140,7 @@ describe('use that persists across restarts', () => {
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
-      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], slots: [] });
+      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], slots: [], version: 0 });
       return [...decider.standingsByKey(rule, 0)][0]?.standing.remaining ?? capacity;
     };
     const first = new Decider(BOUNDS, { saved: [] });
@@ -170,7 +170,8 @@ describe('use that persists across restarts', () => {
       expect(world.call('ada', 1)).toBe(true);
       world.settle(0, 1);
     }
-    expect(world.disk.writes).toBeLessThan(25);
+    // Twenty steps of half a chunk, and smaller ones while the budget has hardly been used.
+    expect(world.disk.writes).toBeLessThan(30);
   });
 
   it('is forgotten on the disk too when its bucket is full again', () => {

@@ -51,6 +51,8 @@ export class Auditor {
   #equalSum = 0;
   /** What calls that ended in this step did not use. A full bucket drops some of it. */
   #refunded = 0;
+  /** The call was granted. If an earlier owner did that, its refund is reported with the share. */
+  #isGranted = false;
   #isEdited = false;
 
   constructor(rule: LimitRule) {
@@ -84,6 +86,7 @@ export class Auditor {
     return () => {
       charge(-unused);
       this.#refunded = Math.max(0, unused);
+      this.#isGranted = !isLocal;
     };
   }
 
@@ -161,7 +164,7 @@ export class Auditor {
     const balance = isConnected ? leasedTotal + refilled - returned - refunded - charged - level : undefined;
     if (balance !== undefined && seen.balance !== undefined) {
       const equation = 'share.ts: level = leasedTotal + refilled - returned - refunded - charged';
-      assertAtMost(equation, seen.balance, balance);
+      assertAtMost(equation, seen.balance - (this.#isGranted ? this.#refunded : 0), balance);
       assertAtMost(equation, balance, seen.balance + this.#refunded);
     }
     const spendable = Math.max(0, level ?? 0);
@@ -201,7 +204,8 @@ export class Auditor {
         setAside,
       );
     } else {
-      const unreported = share.totals.refilled - account.report.refilled;
+      // Refunds during an outage stay in the share. Their units were leased, and reported as open.
+      const unreported = share.totals.refilled - account.report.refilled + (account.report.open ?? 0);
       assertAtMost(
         'bucket-shares.ts: a connected sidecar holds at most leased',
         level - unreported,

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
+import { booksOf } from './books.ts';
 import { drain, FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { createRate, MINUTE_MS } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
@@ -19,6 +20,8 @@ it.each(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const { world, rule, story } = runFaultyWorld(limit, seed);
       expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
+      for (const { unexplained } of rule.shape.calendar ? booksOf(world) : [])
+        expect(unexplained, story.join('\n')).toBeLessThanOrEqual(0);
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
     }),

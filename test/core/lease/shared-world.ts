@@ -4,12 +4,8 @@ import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-ac
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
-import {
-  type HeldShare,
-  isOfSlots,
-  type LostShare,
-  type SidecarDeath,
-} from '../../../core/lease/owner/held-share.ts';
+import { type HeldShare, isOfSlots, type SidecarDeath } from '../../../core/lease/owner/held-share.ts';
+import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
 import type { OwnerTuning } from '../../../core/lease/owner/tuning.ts';
@@ -20,6 +16,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
+import { toRestoredUse } from '../../../operator/backup/restored-use.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { Agenda } from './agenda.ts';
@@ -93,7 +90,7 @@ export class SharedWorld {
   /** Sidecars of an earlier version, which do not know that slots can be leased. */
   readonly old = new Set<number>();
   /** What owners have written off. */
-  readonly lost: LostShare[] = [];
+  readonly lost: KeyLoss[] = [];
   reports = 0;
   /** How far the wall clock of the owner is ahead. */
   ownerClockAheadMs = 0;
@@ -117,6 +114,7 @@ export class SharedWorld {
   #heldShares: readonly HeldShare[] = [];
   #savedSlots: readonly HeldShare[] = [];
   #isSavingSlots = false;
+  #isFinal = false;
   #epoch = 0;
   #processes = 0;
   #busyUntilMs = 0;
@@ -140,6 +138,15 @@ export class SharedWorld {
 
   get nowMs(): number {
     return this.agenda.nowMs;
+  }
+
+  /** What views show as used of each key of a budget. Leases count as left. */
+  get used(): ReadonlyMap<string, number> {
+    const standings = this.#owner?.standingsByKey(this.#rule, this.nowMs) ?? [];
+    const { capacity } = this.#rule.shape;
+    return new Map(
+      Array.from(standings, ({ key, standing }) => [key[0] ?? UNKNOWN, capacity - standing.remaining]),
+    );
   }
 
   /** Returns the calls that were decided meanwhile. */
@@ -283,6 +290,7 @@ export class SharedWorld {
   stopOwner(): void {
     this.#save(this.#owner?.exactUse(this.nowMs));
     this.#handedOver = this.#owner?.handover(this.nowMs);
+    this.#isFinal ||= this.#owner !== undefined;
     this.killOwner();
   }
 
@@ -291,6 +299,21 @@ export class SharedWorld {
     this.auditor.except('etcd was emptied');
     this.#saved.clear();
     this.#heldShares = [];
+  }
+
+  /** Returns a function that puts the store back to its present state, as a restore does. Kill the owner before that. */
+  backUp(): (spentPercent: number) => void {
+    const saved = [...this.#saved.values()];
+    const registered = [...this.#register];
+    return (spentPercent) => {
+      this.auditor.except('etcd was restored');
+      this.#saved.clear();
+      const records = toRestoredUse(this.#rule, saved, spentPercent, this.nowMs);
+      this.#save({ forgotten: [], records, slots: [], version: 0 });
+      [this.#heldShares, this.#savedSlots, this.#isFinal, this.#handedOver] = [[], [], false, undefined];
+      this.#register.clear();
+      for (const [instance, at] of registered) this.#register.set(instance, at);
+    };
   }
 
   /** The owner has got something that did not come from a sidecar. */
@@ -304,6 +327,7 @@ export class SharedWorld {
     this.#transcript?.add(this.nowMs, `owner ${this.#epoch} starts`);
     const past = {
       saved: [...this.#saved.values()],
+      isFinal: this.#isFinal,
       handedOver: this.#handedOver,
       heldShares: [...this.#heldShares, ...this.#savedSlots],
       expected: new Set(this.#register.keys()),
@@ -315,6 +339,7 @@ export class SharedWorld {
     this.#owner = owner;
     this.auditor.afterOwner(undefined, this.nowMs);
     this.#handedOver = undefined;
+    this.#isFinal = false;
     owner.apply(
       { revision: this.#revision, rules: [this.#rule], tools: [], priorityRules: PRIORITY_RULES },
       this.nowMs,
@@ -363,10 +388,19 @@ export class SharedWorld {
   #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
-    const lost = this.#owner?.takeLostShares(this.nowMs) ?? [];
-    for (const { units } of lost) this.#transcript?.add(this.nowMs, `owner writes off ${units}`);
-    this.lost.push(...lost);
+    this.#listLosses();
     this.#serveAt(this.nowMs);
+  }
+
+  #listLosses(): void {
+    for (const loss of this.#owner?.takeLosses(this.nowMs) ?? []) {
+      this.#transcript?.add(this.nowMs, `owner writes off ${loss.units}`);
+      // As in the history, a loss that a second owner writes off replaces the first.
+      const at = this.lost.findIndex(
+        ({ occasion, bucket }) => occasion === loss.occasion && `${bucket.key}` === `${loss.bucket.key}`,
+      );
+      this.lost[at < 0 ? this.lost.length : at] = loss;
+    }
   }
 
   #read(take: () => void): void {
@@ -380,6 +414,8 @@ export class SharedWorld {
     if (owner === undefined) return;
     if (this.ownerClockAheadMs !== 0) this.auditor.except("the owner's clock is wrong");
     if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
+    owner.reconcile(this.nowMs);
+    this.#listLosses();
     const due = owner.takeDueUse();
     this.#save(due);
     if (due !== undefined) owner.useSaved(due, this.nowMs);

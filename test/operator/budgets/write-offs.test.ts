@@ -4,36 +4,41 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { toGiveBacks } from '../../../cli/budgets/budget-words.ts';
 import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
 import { toGiveBackWords, type WriteOff } from '../../../core/budgets/write-off.ts';
-import type { LostShare } from '../../../core/lease/owner/held-share.ts';
+import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
+import { createInstruments } from '../../../lib/runtime/instruments.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
 import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';
 import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
+import { CONTROL_METRICS } from '../../../operator/metrics.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const clock = createFakeClock();
 const PERIOD_END_MS = clock.wallMs() + 1_000;
+const metrics = createInstruments(CONTROL_METRICS, createTelemetry(clock));
 const toCommand = (words: string): string => `flyball ${words}`;
 
 /** $1.25 of one key of `team/money/day`, unless `more` says otherwise. */
-function lostShare(unitAndPer: string, value: string, more: Partial<LostShare> = {}): LostShare {
+function lostShare(unitAndPer: string, value: string, more: Partial<KeyLoss> = {}): KeyLoss {
   const ruleId = `RateLimitPolicy/team/money/day/${unitAndPer}/Day`;
   return {
-    sidecar: 'a',
+    cause: 'sidecar-lost',
+    holder: 'a',
+    occasion: 'a',
     bucket: { ruleId, kind: 'key', key: ['trusted', '', value], payer: '' },
     units: 1_250_000,
     periodEndMs: PERIOD_END_MS,
-    persists: false,
     figures: { limit: 9e6, extra: 0, spent: 2e6, left: 7e6 },
     ...more,
   };
 }
 
-function record(shares: readonly LostShare[], failures = 0) {
+function record(shares: readonly KeyLoss[], failures = 0) {
   const store = createMemoryStore(clock, new MemoryKeys());
   onTestFinished(() => store.close());
   const register = new BudgetRegister(store, clock);
@@ -47,6 +52,7 @@ function record(shares: readonly LostShare[], failures = 0) {
     register: { writeOff },
     clock,
     log: SILENT,
+    metrics,
     toCommand,
     nameOf: (instance) => `team/pod-${instance}`,
     onLoss: (loss) => losses.push(loss),
@@ -55,7 +61,7 @@ function record(shares: readonly LostShare[], failures = 0) {
   return { recorder, register, losses, writeOffs: losses.flatMap((loss) => loss.writeOffs) };
 }
 
-function eventsOf(shares: readonly LostShare[]): [EventObject, EventText][] {
+function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
   const events: [EventObject, EventText][] = [];
   const policies = [
     { kind: 'ClusterRateLimitPolicy', namespace: undefined, name: 'money', uid: 'other' },
@@ -80,6 +86,7 @@ it('only the newest 10,000 write-offs wait for the store', async () => {
     register: { writeOff: async (writeOffs) => void saved.push(...writeOffs) },
     clock,
     log: SILENT,
+    metrics,
     toCommand,
     nameOf: String,
     onLoss: () => undefined,
@@ -126,7 +133,7 @@ it('the policy gets a Kubernetes event with the command', () => {
         type: 'Warning',
         reason: 'BudgetWrittenOff',
         message: expect.stringMatching(
-          /team\/pod-a is lost.* \$1\.25 .*`kubectl flyball budget add team\/money\/day --agent coder 1\.25 --id back-/,
+          / \$1\.25 .*team\/pod-a is lost.*`kubectl flyball budget add team\/money\/day --agent coder 1\.25 --id back-/,
         ),
       },
     ],
@@ -147,10 +154,10 @@ it.each([
 
 it('many lost sidecars are one notice, which ends after a quarter of an hour', () => {
   const notices = new WriteOffNotices(toCommand);
-  const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { sidecar: `${at}` }));
+  const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { holder: `${at}` }));
   for (const loss of record(shares).losses) notices.add(loss);
   expect(notices.at(clock.wallMs()).map(({ cause }) => cause)).toEqual([
-    expect.stringContaining('30 shares of budgets were written off in team'),
+    expect.stringContaining('30 amounts of budgets were written off in team'),
   ]);
   expect(notices.at(clock.wallMs() + 900_000)).toEqual([]);
 });

@@ -1,0 +1,38 @@
+// What calls have used of each budget in the last minutes. It bounds what is saved ahead, and so what a crash costs.
+// Invariant: nothing that was used more than two windows ago is counted, provided that `advance` is called regularly.
+
+import type { Slot } from '../bucket/bucket-shape.ts';
+
+/** Two windows and the interval of the sweep are less than five minutes. */
+const WINDOW_MS = 140_000;
+
+export class RecentUse {
+  #current = new Map<Slot, number>();
+  #previous = new Map<Slot, number>();
+  #windowEndMs: number | undefined;
+
+  /** Counts units that calls have used. A refund is negative. */
+  add(slot: Slot, units: number): void {
+    this.#current.set(slot, (this.#current.get(slot) ?? 0) + units);
+  }
+
+  unitsOf(slot: Slot): number {
+    return Math.max(0, (this.#current.get(slot) ?? 0) + (this.#previous.get(slot) ?? 0));
+  }
+
+  /** Begins a new window if one is due. Returns the buckets whose count has changed. */
+  advance(nowMs: number): readonly Slot[] {
+    this.#windowEndMs ??= nowMs + WINDOW_MS;
+    if (nowMs < this.#windowEndMs) return [];
+    const changed = [...this.#previous.keys()];
+    this.#previous = this.#current;
+    this.#current = new Map();
+    this.#windowEndMs = nowMs + WINDOW_MS;
+    return changed;
+  }
+
+  forget(slot: Slot): void {
+    this.#current.delete(slot);
+    this.#previous.delete(slot);
+  }
+}

@@ -1,0 +1,36 @@
+// The part of a budget's saved record that says what its usage consists of. With it, the next owner can tell what was
+// spent from what was only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
+
+import { isMap, isWhole } from '../common/plain-value.ts';
+
+/**
+ * The state of one sidecar's share when the record was written: its number, the `settled` of its last report, and the
+ * units that it had leased or reserved.
+ */
+export type ShareMark = readonly [sidecar: string, share: number, settled: number, held: number];
+
+export type SavedBooks = {
+  /** The units that finished calls have used, and those that were written off. */
+  readonly settled: number;
+  /** One for each share. Left out if there are too many, or if they are unknown. */
+  readonly marks?: readonly ShareMark[] | undefined;
+  /** Nothing was saved ahead, and the sidecars in `marks` can account for all units beyond `settled`. */
+  readonly isComplete?: true | undefined;
+  /** Units that a restore has set aside until all sidecars have reported what they hold. */
+  readonly margin?: number | undefined;
+  /** The units of `settled` that a restore has just written off. The next owner lists them. */
+  readonly restored?: number | undefined;
+};
+
+/** Validates JSON data as SavedBooks. */
+export function isSavedBooks(data: unknown): data is SavedBooks {
+  if (!isMap(data)) return false;
+  const { settled, marks = [], margin = 0, restored = 0 } = data;
+  return [settled, margin, restored].every(isWhole) && Array.isArray(marks) && marks.every(isShareMark);
+}
+
+function isShareMark(data: unknown): boolean {
+  if (!Array.isArray(data)) return false;
+  const [sidecar, share, settled, held] = data;
+  return typeof sidecar === 'string' && isWhole(share) && Number.isSafeInteger(settled) && isWhole(held);
+}

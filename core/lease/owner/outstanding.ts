@@ -1,0 +1,61 @@
+// Sums up what sidecars have leased and reserved of each budget, for its saved books.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import type { Decider } from '../../decide/decider.ts';
+import type { ShareMark } from '../../key/saved-books.ts';
+import { settledOf } from '../protocol/share-messages.ts';
+import type { BucketShares } from './bucket-shares.ts';
+import type { ShareAccount } from './lease-granter.ts';
+import type { OwnerSession } from './owner-session.ts';
+import { budgetChargesOf } from './reserve-requests.ts';
+import type { Outstanding } from './shard-books.ts';
+
+/** The parts of an owner that hold units. */
+type Accounts = {
+  readonly decider: Decider;
+  readonly shares: { readonly buckets: ReadonlyMap<Slot, BucketShares> };
+  readonly sessions: ReadonlyMap<string, OwnerSession>;
+};
+
+/** Returns a function that gives the outstanding units of a budget. It is valid until the owner changes anything. */
+export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding {
+  const { buckets } = accounts.decider.ownerBuckets.tables;
+  let granted: ReadonlyMap<Slot, ReadonlyMap<string, number>> | undefined;
+  return (slot) => {
+    // There may be thousands of open requests, so they are read at most once.
+    if (buckets.isOpen(slot)) granted ??= sumGrants(accounts);
+    const grants = granted?.get(slot) ?? new Map<string, number>();
+    const shares = accounts.shares.buckets.get(slot)?.accounts ?? new Map<string, ShareAccount>();
+    let units = 0;
+    for (const reserved of grants.values()) units += reserved;
+    for (const account of shares.values()) units += heldOf(account);
+    return {
+      units,
+      marks: Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
+      // Only a sidecar that reports `settled` counts its grants, and only in a share.
+      isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
+    };
+  };
+}
+
+/** The mark of a share whose sidecar also has `granted` units in open reserve requests. */
+export function toMark(account: ShareAccount, granted: number): ShareMark {
+  return [account.id, account.report.bucket, settledOf(account.report), heldOf(account) + granted];
+}
+
+/** The units that a share holds, or that its running calls may refund. */
+export function heldOf({ leased, report }: ShareAccount): number {
+  return leased + (report.open ?? 0);
+}
+
+/** The units of open grants, by budget and sidecar. */
+function sumGrants({ decider, sessions }: Accounts): ReadonlyMap<Slot, ReadonlyMap<string, number>> {
+  const granted = new Map<Slot, Map<string, number>>();
+  for (const [sidecar, { requests }] of sessions)
+    for (const open of requests.open.values())
+      for (const { slot, units } of budgetChargesOf(open, decider)) {
+        const bySidecar = granted.getOrInsertComputed(slot, () => new Map());
+        bySidecar.set(sidecar, (bySidecar.get(sidecar) ?? 0) + units);
+      }
+  return granted;
+}

@@ -1,0 +1,134 @@
+// The units of one budget that are charged, but that neither a call nor a lease is known to account for: what an earlier
+// owner had saved ahead, leased or reserved, and the share of a sidecar that is restarting. See test/models/books.pml.
+//
+//   charged = settled + open reservations + leased + unconfirmed
+//
+// Each sidecar's first report confirms what it holds, and what it has used since its mark. Once all have reported, the
+// rest is written off. It returns to the budget instead if it is certainly unspent.
+//
+// Example: an owner saved 150, of which 40 were settled. A sidecar held 100, and had settled 40. Then the owner crashed.
+//
+//   the next owner starts                             charged 150   settled 40   leased  0   unconfirmed 110
+//   the sidecar holds 96, and has settled 47 in all   charged 150   settled 47   leased 96   unconfirmed   7
+//   no sidecar is missing: 7 are written off          charged 150   settled 54   leased 96   unconfirmed   0
+
+import type { WriteOffCause } from '../../budgets/write-off.ts';
+import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
+import { type ShareReport, settledOf } from '../protocol/share-messages.ts';
+
+/** Units to write off. `holder` is set if they are known to be those of one sidecar or cluster. */
+export type Remainder = {
+  readonly cause: WriteOffCause;
+  readonly units: number;
+  readonly holder?: string | undefined;
+};
+
+export class Reconciliation {
+  /** The earliest time to close it. A sidecar that is not known to be missing may still report. */
+  notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** The shares that no report has continued, by sidecar. */
+  readonly #marks: Map<string, ShareMark>;
+  /** True if the record had a mark for every share. A share without one is then newer than the record. */
+  readonly #hasAllMarks: boolean;
+  readonly #margin: number;
+  /** What the units that belong to no sidecar are written off for. */
+  readonly #cause: WriteOffCause;
+  #units: number;
+  /** True while all that no sidecar confirms is certainly unspent. */
+  #isExact: boolean;
+  /** What shares without a mark have used. They may have been counted before, so they never cause a charge. */
+  #claimed = 0;
+  /** What shares without a mark hold. A restarted sidecar has resumed those units. */
+  #resumed = 0;
+
+  /** `isFinal`: no owner has changed the budget since its record of `used` units was written. */
+  constructor(used: number, books: SavedBooks, isFinal: boolean) {
+    this.#units = Math.max(0, used - books.settled);
+    this.#marks = new Map(books.marks?.map((mark) => [mark[0], mark]));
+    this.#hasAllMarks = books.marks !== undefined;
+    this.#margin = books.margin ?? 0;
+    this.#cause = (books.restored ?? books.margin) === undefined ? 'owner-change' : 'restore';
+    this.#isExact = isFinal && books.isComplete === true;
+  }
+
+  get unconfirmed(): number {
+    return Math.max(0, this.#units - this.#claimed);
+  }
+
+  /** What the next owner needs in order to continue. */
+  get books(): Omit<SavedBooks, 'settled'> {
+    return {
+      marks: this.#hasAllMarks ? [...this.#marks.values()] : undefined,
+      isComplete: this.#isExact || undefined,
+      margin: this.#margin || undefined,
+    };
+  }
+
+  /** True if this share existed when the record was written. */
+  hasMark(sidecar: string, { bucket }: ShareReport): boolean {
+    return this.#marks.get(sidecar)?.[1] === bucket;
+  }
+
+  /** Applies the first report of a share. Returns the units that it accounts for and that were never charged. */
+  confirm(sidecar: string, report: ShareReport): number {
+    const [, , settledBefore = 0] = this.#marks.get(sidecar) ?? [];
+    const used = settledOf(report) + (report.open ?? 0);
+    if (this.hasMark(sidecar, report)) {
+      this.#marks.delete(sidecar);
+      // A closed share does not count the granted calls that still run.
+      if (report.isOver) this.#isExact = false;
+      return this.#deduct(report.level + used - settledBefore);
+    }
+    // An earlier owner may have closed this share, and its acknowledgement was lost.
+    if (report.isOver) return 0;
+    this.#claimed += Math.max(0, this.#hasAllMarks ? used : report.spentUnknown);
+    this.#resumed += Math.max(0, report.level);
+    return this.#deduct(Math.max(0, report.level));
+  }
+
+  /** Adds the share of a sidecar whose next process may resume it. */
+  addRestarting(mark: ShareMark): void {
+    this.#marks.set(mark[0], mark);
+    this.#units += mark[3];
+  }
+
+  /** Keeps the remainder from being returned. */
+  doubt(): void {
+    this.#isExact = false;
+  }
+
+  /** Removes the share of a sidecar that died without reporting. Returns how many of its `units` are unconfirmed. */
+  removeLost(sidecar: string, units: number): number {
+    // Its share was closed and settled after `units` were last saved.
+    if (!this.#marks.delete(sidecar) && this.#hasAllMarks) return 0;
+    this.#isExact = false;
+    const lost = Math.min(units, this.#units);
+    this.#units -= lost;
+    return lost;
+  }
+
+  /** Divides the unconfirmed units. Call it once no sidecar is missing. */
+  close(): { readonly returned: number; readonly remainders: readonly Remainder[] } {
+    const marks = [...this.#marks.values()];
+    const isUnspent = this.#isExact && marks.length === 0;
+    const returned = isUnspent ? this.unconfirmed : Math.min(this.unconfirmed, this.#margin);
+    const held = marks.reduce((sum, mark) => sum + mark[3], 0);
+    const rest = this.unconfirmed - returned;
+    const isRestart = this.#resumed > 0;
+    const ofSidecars = Math.min(rest, Math.max(0, held - this.#resumed));
+    const holder = marks.length === 1 ? marks[0]?.[0] : undefined;
+    return {
+      returned,
+      remainders: [
+        { cause: isRestart ? 'sidecar-restart' : 'sidecar-lost', units: ofSidecars, holder },
+        { cause: this.#cause, units: rest - ofSidecars },
+      ],
+    };
+  }
+
+  #deduct(units: number): number {
+    const uncovered = Math.max(0, units - this.#units);
+    this.#units -= units - uncovered;
+    return uncovered;
+  }
+}

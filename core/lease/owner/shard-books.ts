@@ -1,0 +1,265 @@
+// The books of one shard's budgets. For each key and period:
+//
+//   charged = settled calls + open reservations + leases + unconfirmed units + write-offs
+//
+// Every unit that is charged as a precaution passes through here. It is unconfirmed for a while (reconciliation.ts), and
+// then returns to the budget or becomes a write-off. The saved record of a budget carries its books to the next owner.
+
+import type { Slot } from '../../bucket/bucket-shape.ts';
+import { periodStartMs } from '../../bucket/budget-rows.ts';
+import { giveBack } from '../../bucket/lease-rows.ts';
+import type { BudgetFigures } from '../../budgets/budget-action.ts';
+import type { Decider } from '../../decide/decider.ts';
+import type { DeciderTables } from '../../decide/owner-buckets.ts';
+import type { BucketName, DurableUse, UseRecord } from '../../key/durable-use.ts';
+import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
+import { REPORT_TIMEOUT_MS, RESTORE_MARGIN_MS } from '../protocol/safety.ts';
+import type { ShareReport } from '../protocol/share-messages.ts';
+import type { HeldShare } from './held-share.ts';
+import { Reconciliation, type Remainder } from './reconciliation.ts';
+import type { OwnerStart, Takeover } from './takeover.ts';
+
+/** Units that count as spent as a precaution. Two owners that write off the same units give the same `occasion`. */
+export type Loss = Remainder & { readonly occasion: string };
+
+/** A loss of one key, and the status of its budget afterwards. */
+export type KeyLoss = Loss & {
+  readonly bucket: BucketName;
+  readonly periodEndMs: number;
+  readonly figures: BudgetFigures;
+};
+
+/** What the owner knows to be leased or reserved of one budget. */
+export type Outstanding = {
+  readonly units: number;
+  readonly marks: readonly ShareMark[];
+  /** True if every one of these units belongs to a share that will report it. */
+  readonly isComplete: boolean;
+};
+
+type OpenReconciliation = {
+  readonly reconciliation: Reconciliation;
+  readonly name: BucketName;
+  readonly periodEndMs: number;
+  readonly occasion: string;
+};
+
+/** The interval at which reconciliations are closed. */
+const RECONCILE_MS = 250;
+
+/** A longer gap between two calls of `reconcile` means that the owner could not take reports. */
+const PAUSE_MS = 3_000;
+
+export class ShardBooks {
+  readonly #decider: Decider;
+  readonly #durable: DurableUse;
+  readonly #tables: DeciderTables;
+  readonly #takeover: Takeover;
+  readonly #isFinal: boolean;
+  /** The saved records of budgets that have not been active here yet, by rule. */
+  readonly #unopened: Map<string, UseRecord[]>;
+  readonly #open = new Map<Slot, OpenReconciliation>();
+  /** Budgets whose record has no books for this period. What missing sidecars hold of them is already charged. */
+  readonly #unbooked = new Set<Slot>();
+  /** The shares of sidecars that died without reporting, until the policies are known. */
+  readonly #lostShares: HeldShare[] = [];
+  readonly #losses = new Map<Slot, Loss[]>();
+  #reconciledMs: number;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  constructor(decider: Decider, takeover: Takeover, { saved, isFinal }: OwnerStart) {
+    this.#decider = decider;
+    this.#durable = decider.durable as DurableUse; // An owner always saves use.
+    this.#tables = decider.ownerBuckets.tables;
+    this.#takeover = takeover;
+    this.#isFinal = isFinal === true;
+    this.#reconciledMs = takeover.startedAtMs;
+    const budgets = saved.filter(({ periodEndMs }) => periodEndMs > 0);
+    this.#unopened = Map.groupBy(budgets, ({ ruleId }) => ruleId);
+  }
+
+  /** Opens the books of the budgets that have just become active. Call it after each change of the decider's rules. */
+  apply(nowMs: number): void {
+    for (const [ruleId, records] of this.#unopened) {
+      if (this.#tables.keys.ruleOf(ruleId) === undefined) continue;
+      this.#unopened.delete(ruleId);
+      for (const record of records) this.#openRecord(record, nowMs);
+    }
+    this.writeOffShares([], nowMs);
+  }
+
+  /** The units of a budget that are charged, and that no sidecar has confirmed yet. */
+  unconfirmedOf(slot: Slot): number {
+    return this.#reconciliationOf(slot)?.unconfirmed ?? 0;
+  }
+
+  /** Applies the first report of a share. Returns the units of it that are not charged to this period yet. */
+  confirm(slot: Slot, sidecar: string, report: ShareReport, nowMs: number): number {
+    const { buckets } = this.#tables;
+    const reconciliation = this.#reconciliationOf(slot);
+    const held = Math.max(0, report.level);
+    // A share that never had an answer has no period.
+    const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(slot);
+    if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true) return held + report.spentUnknown;
+    // The hub has charged all that a restored cluster had drawn.
+    if (reconciliation === undefined) return this.#unbooked.has(slot) || buckets.drawn.has(slot) ? 0 : held;
+    // The refund of a call of the previous period must not enlarge this one.
+    if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, slot, nowMs))
+      reconciliation.doubt();
+    const uncovered = reconciliation.confirm(sidecar, report);
+    this.#show(slot);
+    // A restore may have exhausted the budget for calls like these. They must not also put it into debt.
+    return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held);
+  }
+
+  /** Keeps the share of a sidecar that has died unconfirmed, so that its next process can resume it. */
+  awaitRestart(slot: Slot, mark: ShareMark, nowMs: number): void {
+    const reconciliation =
+      this.#reconciliationOf(slot) ??
+      this.#add(slot, new Reconciliation(0, { settled: 0, marks: [] }, false), `restart ${mark[0]}`);
+    reconciliation.addRestarting(mark);
+    reconciliation.notBeforeMs = Math.max(reconciliation.notBeforeMs, nowMs + REPORT_TIMEOUT_MS);
+    this.#show(slot);
+  }
+
+  /** Lists units that stay charged although no call is known to have used them. */
+  writeOff(slot: Slot, loss: Loss): void {
+    if (loss.units <= 0) return;
+    this.#durable.rewrite(slot);
+    const losses = this.#losses.getOrInsert(slot, []);
+    const at = losses.findIndex(({ occasion }) => occasion === loss.occasion);
+    if (at < 0) losses.push(loss);
+    else losses[at] = { ...loss, units: loss.units + (losses[at] as Loss).units };
+  }
+
+  /** Writes off the shares that a sidecar had from an earlier owner. It died without reporting to this one. */
+  writeOffShares(shares: readonly HeldShare[], nowMs: number): void {
+    this.#lostShares.push(...shares);
+    if (this.#decider.policySet === undefined) return;
+    for (const { sidecar, bucket, periodEndMs, units: held } of this.#lostShares.splice(0)) {
+      const slot = this.#decider.budgets.find(bucket, nowMs);
+      // A share costs nothing once its period is over.
+      if (typeof slot === 'string' || this.#tables.buckets.periodEndMs(slot) !== periodEndMs) continue;
+      const units =
+        this.#reconciliationOf(slot)?.removeLost(sidecar, held) ?? (this.#unbooked.has(slot) ? held : 0);
+      this.writeOff(slot, { cause: 'sidecar-lost', holder: sidecar, occasion: sidecar, units });
+      this.#show(slot);
+    }
+  }
+
+  /** Gives sidecars time to report before any reconciliation is closed. */
+  postpone(nowMs: number): void {
+    this.#notBeforeMs = nowMs + REPORT_TIMEOUT_MS;
+  }
+
+  /** Closes the reconciliations that no sidecar can add to any more. Returns whether it closed any. */
+  reconcile(nowMs: number): boolean {
+    if (nowMs < this.#reconciledMs + RECONCILE_MS) return false;
+    if (nowMs > this.#reconciledMs + PAUSE_MS) this.postpone(nowMs);
+    this.#reconciledMs = nowMs;
+    if (this.#takeover.hasMissing || nowMs < this.#notBeforeMs) return false;
+    this.#unbooked.clear();
+    const { size } = this.#open;
+    for (const [slot, { reconciliation, occasion }] of this.#open)
+      if (this.#reconciliationOf(slot) !== undefined && nowMs >= reconciliation.notBeforeMs)
+        this.#close(slot, reconciliation, occasion, nowMs);
+    return this.#open.size < size;
+  }
+
+  /** Takes the losses that are not listed yet. Each is returned once. */
+  takeLosses(nowMs: number): readonly KeyLoss[] {
+    const taken = [...this.#losses].flatMap(([slot, losses]) => {
+      const bucket = this.#durable.nameOf(slot);
+      const periodEndMs = this.#tables.buckets.periodEndMs(slot);
+      const figures = this.#decider.budgets.figuresOf(slot, nowMs);
+      return losses.map((loss) => ({ ...loss, bucket, periodEndMs, figures }));
+    });
+    this.#losses.clear();
+    return taken;
+  }
+
+  /** The books to save with a budget's record, with at most `maxMarks` marks. Undefined while they are unknown. */
+  toSaved(slot: Slot, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
+    if (this.#unbooked.has(slot)) return undefined;
+    const {
+      marks: inherited,
+      isComplete,
+      margin,
+    } = this.#reconciliationOf(slot)?.books ?? NOTHING_UNCONFIRMED;
+    const marks = inherited && [...inherited, ...outstanding.marks];
+    const hasMarks = marks !== undefined && marks.length <= maxMarks;
+    return {
+      settled: Math.max(0, this.#chargedOf(slot) - outstanding.units - this.unconfirmedOf(slot)),
+      marks: hasMarks ? marks : undefined,
+      isComplete: (hasMarks && outstanding.isComplete && isComplete) || undefined,
+      margin,
+    };
+  }
+
+  #openRecord(record: UseRecord, nowMs: number): void {
+    const slot = this.#decider.budgets.find(record, nowMs);
+    if (typeof slot === 'string') return;
+    const { used, books, wallMs } = record;
+    const { buckets } = this.#tables;
+    if (books === undefined || !buckets.budgetOf(slot).isRunning(record, buckets.wallMs(nowMs))) {
+      this.#unbooked.add(slot);
+      return;
+    }
+    this.writeOff(slot, {
+      cause: 'restore',
+      occasion: `spent-percent ${wallMs}`,
+      units: books.restored ?? 0,
+    });
+    if (used <= books.settled && books.marks?.length === 0) return;
+    const reconciliation = this.#add(
+      slot,
+      new Reconciliation(used, books, this.#isFinal),
+      `record ${wallMs}`,
+    );
+    if (books.margin !== undefined) reconciliation.notBeforeMs = nowMs + RESTORE_MARGIN_MS;
+    this.#show(slot);
+  }
+
+  #add(slot: Slot, reconciliation: Reconciliation, occasion: string): Reconciliation {
+    const [name, periodEndMs] = [this.#durable.nameOf(slot), this.#tables.buckets.periodEndMs(slot)];
+    this.#open.set(slot, { reconciliation, name, periodEndMs, occasion });
+    return reconciliation;
+  }
+
+  /** Drops a reconciliation whose period is over, or whose bucket was evicted. */
+  #reconciliationOf(slot: Slot): Reconciliation | undefined {
+    const open = this.#open.get(slot);
+    if (open === undefined) return undefined;
+    if (
+      open.name === this.#durable.nameOf(slot) &&
+      open.periodEndMs === this.#tables.buckets.periodEndMs(slot)
+    )
+      return open.reconciliation;
+    this.#open.delete(slot);
+    this.#show(slot);
+    return undefined;
+  }
+
+  #close(slot: Slot, reconciliation: Reconciliation, occasion: string, nowMs: number): void {
+    const { returned, remainders } = reconciliation.close();
+    this.#open.delete(slot);
+    this.#show(slot);
+    giveBack(this.#tables.buckets, slot, returned);
+    if (returned > 0) this.#tables.freed(slot, nowMs);
+    for (const remainder of remainders)
+      this.writeOff(slot, { ...remainder, occasion: `${occasion} ${remainder.cause}` });
+    this.#durable.rewrite(slot);
+  }
+
+  /** Views count unconfirmed units as left, as they do leases. */
+  #show(slot: Slot): void {
+    this.#tables.standings.setUnconfirmed(slot, this.#open.get(slot)?.reconciliation.unconfirmed ?? 0);
+  }
+
+  #chargedOf(slot: Slot): number {
+    const { buckets } = this.#tables;
+    return buckets.capacityOf(slot) - buckets.undrawnOf(slot) - buckets.levelOf(slot);
+  }
+}
+
+const NOTHING_UNCONFIRMED: Omit<SavedBooks, 'settled'> = { marks: [], isComplete: true };

@@ -1,0 +1,69 @@
+// The usage of budgets after a restore: the usage in the backup, a given percentage for the time since, and a margin
+// for the shares that were leased since. The percentage is written off. The margin is only set aside until the sidecars
+// have reported what they hold: see core/lease/owner/reconciliation.ts.
+
+import { Budget } from '../../core/bucket/budget.ts';
+import { WallClock } from '../../core/bucket/wall-clock.ts';
+import { periodAt } from '../../core/common/calendar.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
+import { fromBucketName, toBucketName } from '../../core/key/key-name.ts';
+import { ruleAtAddress, unexpiredAt } from '../../core/key/overrides.ts';
+import { SLACK } from '../../core/lease/protocol/safety.ts';
+import { isLeasable, leasable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+
+const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
+
+/**
+ * The usage records of a budget in the period of `wallMs`; none for other rules. With 0 percent nothing is added. A
+ * budget without `per` gets a record even if none was saved; other unsaved keys are unknown. A budget over all clusters
+ * is charged only at the hub, and only the percentage: the clusters report what they hold.
+ */
+export function toRestoredUse(
+  rule: LimitRule,
+  saved: readonly UseRecord[],
+  percent: number,
+  wallMs: number,
+): UseRecord[] {
+  const { calendar } = rule.shape;
+  if (calendar === undefined) return [];
+  const { endMs } = periodAt(calendar, wallMs);
+  const unused = { used: 0, wallMs, mostAllowed: rule.shape.capacity, periodEndMs: endMs };
+  const isLocal = rule.spansClusters !== true;
+  const records = saved.filter(({ ruleId, accounts }) => ruleId === rule.id && (isLocal || accounts));
+  if (isLocal && records.length === 0 && rule.per.length === 0)
+    records.push({ ...toBucketName(rule, { kind: 'key', trust: 'trusted', key: ONLY_KEY }), ...unused });
+  const budget = new Budget(calendar, new WallClock(), wallMs);
+  const active = unexpiredAt(rule, wallMs);
+  return records.map(({ chunk: _, ...record }) => {
+    const { capacity } = ruleAtAddress(active, fromBucketName(record)).shape;
+    const running =
+      record.periodEndMs >= endMs
+        ? record
+        : { ...record, ...unused, mostAllowed: capacity, extras: undefined, books: undefined };
+    const used = budget.usedSince(record, capacity, wallMs);
+    const allowed = capacity + (running.extras?.units ?? 0);
+    const mostHeld = isLocal && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - used) : 0;
+    // The last call may have been a moment ago.
+    const idleEnd =
+      rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
+    const gap = { allowed, spent: (allowed * percent) / 100, mostHeld };
+    return { ...(percent === 0 ? { ...running, used } : withGap({ ...running, used }, gap)), wallMs, idleEnd };
+  });
+}
+
+/** Adds what may have been spent and leased since the backup, as far as the budget has room. */
+function withGap(
+  record: UseRecord,
+  { allowed, spent, mostHeld }: { readonly allowed: number; readonly spent: number; readonly mostHeld: number },
+): UseRecord {
+  const left = Math.max(0, allowed - record.used);
+  const restored = Math.min(left, Math.ceil(spent));
+  const margin = Math.max(0, Math.min(left - restored, Math.ceil(mostHeld)));
+  const { settled, marks, margin: earlier = 0 } = record.books ?? { settled: record.used };
+  return {
+    ...record,
+    used: record.used + restored + margin,
+    books: { settled: settled + restored, marks, margin: earlier + margin, restored },
+  };
+}

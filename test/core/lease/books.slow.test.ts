@@ -1,0 +1,208 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { createChoices } from '../../../scripts/corpus/random.ts';
+import { booksOf } from './books.ts';
+import { createBudget, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { excessOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
+
+const CENT = 10_000;
+const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
+
+/** Sidecars whose calls reserve more than they use, and run for up to 8 s. `rest` ends all calls and heals everything. */
+function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS = 2 } = {}) {
+  const { between, pick } = createChoices(seed);
+  const rule = createBudget(limit, { per: ['user'] });
+  const world = new SharedWorld({ seed, rule, sidecars: 3, faults });
+  let isCalling = true;
+  const wish = () => {
+    const used = between(1, 2 * CENT);
+    return {
+      user: pick(['ann', 'ann', 'ben']),
+      used,
+      units: used + between(0, CENT),
+      lastsMs: between(0, 8_000),
+    };
+  };
+  for (const at of world.sidecars.keys()) world.keepCalling(at, perS, () => (isCalling ? wish() : undefined));
+  const rest = () => {
+    isCalling = false;
+    for (const at of world.sidecars.keys()) world.heal(at);
+    world.run(45_000);
+    isCalling = true;
+    return booksOf(world);
+  };
+  return { world, rule, rest };
+}
+
+type Faults = Record<string, (world: SharedWorld, at: number) => unknown>;
+
+const changeOwner = (end: 'stopOwner' | 'killOwner', gapMs: number) => (world: SharedWorld) => {
+  world[end]();
+  world.run(gapMs);
+  world.startOwner();
+};
+
+const GRACEFUL: Faults = {
+  'a handover': changeOwner('stopOwner', 1_000),
+  'an outage that the owner survives': changeOwner('stopOwner', 40_000),
+  'a disconnected sidecar': (world, at) => world.cutOff(at),
+  'a sidecar that gets no replies': (world, at) => world.deaf.add(at),
+};
+const CRASHES: Faults = {
+  'a crash of the owner': changeOwner('killOwner', 7_000),
+  'an outage in which the owner ends': changeOwner('killOwner', 40_000),
+};
+const DEATHS: Faults = {
+  'a restart of a sidecar': (world, at) => world.restart(at),
+  'a lost sidecar': (world, at) => {
+    world.kill(at);
+    world.run(5_000 * at);
+    world.bury(at);
+    world.start(at, undefined);
+  },
+  'a sidecar that is lost in an outage': (world, at) => {
+    world.killOwner();
+    world.run(15_000);
+    world.kill(at);
+    world.startOwner();
+    world.bury(at);
+    world.start(at, undefined);
+  },
+  'a sidecar that restarts in an outage': (world, at) => {
+    world.stopOwner();
+    world.run(15_000);
+    world.restart(at);
+    world.startOwner();
+  },
+};
+
+/** Plays one to three faults at a time, and checks the books after each series. */
+function assertBooks(
+  faults: Faults,
+  check: (books: ReturnType<typeof booksOf>[number], story: string) => void,
+) {
+  const property = fc.property(fc.noShrink(fc.nat()), (seed) => {
+    const { between, pick } = createChoices(seed);
+    const options = { limit: pick([20_000e6, 8e6]), faults: NETWORKS[between(0, 2)], perS: pick([0.2, 2]) };
+    const { world, rule, rest } = startFleet(seed, options);
+    // A call that is granted before its sidecar has any share cannot be accounted for by the next owner.
+    world.run(15_000);
+    const story = [JSON.stringify(options)];
+    for (let series = 0; series < 4; series++) {
+      for (let left = between(1, 3); left > 0; left--) {
+        world.run(pick([between(0, 2_000), between(0, 40_000)]));
+        const [name, strike] = pick(Object.entries(faults));
+        story.push(`${world.nowMs} ms: ${name}`);
+        strike(world, between(0, 2));
+      }
+      world.run(between(0, 20_000));
+      for (const books of rest()) check(books, story.join('\n'));
+    }
+    expect(excessOf(rule, world.calls)).toBe(0);
+  });
+  fc.assert(property, { numRuns: 8 });
+}
+
+describe('used = calls + write-offs', () => {
+  it('holds without any write-off after handovers and disconnections', () => {
+    assertBooks(GRACEFUL, (books, story) =>
+      expect(books, story).toMatchObject({ unexplained: 0, writtenOff: 0 }),
+    );
+  });
+
+  it('holds exactly after crashes of owners', () => {
+    assertBooks({ ...GRACEFUL, ...CRASHES }, (books, story) =>
+      expect(books, story).toMatchObject({ unexplained: 0 }),
+    );
+  });
+
+  it('holds after deaths of sidecars, except that they may have spent what is written off', () => {
+    assertBooks({ ...GRACEFUL, ...CRASHES, ...DEATHS }, ({ used, metered, unexplained }, story) => {
+      expect(unexplained, story).toBeLessThanOrEqual(0);
+      expect(used, story).toBeGreaterThanOrEqual(metered);
+    });
+  });
+});
+
+describe('a crash of the owner costs at most five minutes of use or five calls', () => {
+  it.each([
+    ['a steady pace', { gapMs: 500, calls: 2_400, untilMs: 20 * MINUTE_MS }, 600],
+    ['the first seconds', { gapMs: 500, calls: 10, untilMs: 5_000 }, 10],
+    ['a call in ten minutes', { gapMs: 10 * MINUTE_MS, calls: 3, untilMs: 20 * MINUTE_MS + 3_000 }, 5],
+    ['a burst that is over', { gapMs: 20, calls: 2_000, untilMs: 6 * MINUTE_MS }, 0],
+  ])('%s', (_, { gapMs, calls, untilMs }, mostCents) => {
+    const world = new SharedWorld({ seed: 1, rule: createBudget(20_000e6), sidecars: 2 });
+    for (let call = 0; call < calls; call++)
+      world.agenda.at(call * gapMs, () => world.call(call % 2, { units: CENT }));
+    world.run(untilMs);
+    changeOwner('killOwner', 7_000)(world);
+    world.run(20_000);
+    const [books] = booksOf(world);
+    expect(books?.unexplained).toBe(0);
+    expect(books?.writtenOff).toBeLessThanOrEqual(mostCents * CENT);
+  });
+});
+
+it.each([
+  ['a crash of the owner', 'owner-change'],
+  ['a restart of a sidecar', 'sidecar-restart'],
+  ['a lost sidecar', 'sidecar-lost'],
+  ['a sidecar that restarts in an outage', 'sidecar-restart'],
+])('%s is written off as %s', (fault, cause) => {
+  const { world, rest } = startFleet(1);
+  world.run(2 * MINUTE_MS);
+  ({ ...CRASHES, ...DEATHS })[fault]?.(world, 1);
+  rest();
+  expect(world.lost.toSorted((a, b) => b.units - a.units)[0]?.cause).toBe(cause);
+});
+
+it('the reservation of a call whose sidecar stays disconnected is written off when it expires', () => {
+  const world = new SharedWorld({ seed: 1, rule: createBudget(1_000), sidecars: 1 });
+  world.run(1_000);
+  world.call(0, { units: 400, used: 0, lastsMs: 20 * MINUTE_MS });
+  world.run(2_000);
+  world.cutOff(0);
+  world.run(HOUR_MS / 2);
+  world.heal(0);
+  world.run(20_000);
+  expect(booksOf(world)).toMatchObject([{ used: 400, writtenOff: 400 }]);
+});
+
+describe('a restore', () => {
+  /** Restores a backup of a minute ago with 1 %, while the first `cutOff` sidecars are disconnected. */
+  function restoreFleet(limit: number, cutOff: number) {
+    const fleet = startFleet(1, { limit });
+    fleet.world.run(10_000);
+    const restore = fleet.world.backUp();
+    fleet.world.run(MINUTE_MS);
+    fleet.world.stopOwner();
+    for (let at = 0; at < cutOff; at++) fleet.world.cutOff(at);
+    fleet.world.run(30_000);
+    restore(1);
+    fleet.world.startOwner();
+    return fleet;
+  }
+
+  it('costs the stated percentage, both while its margin is set aside and afterwards', () => {
+    const { world, rest } = restoreFleet(20_000e6, 0);
+    const expected = [
+      { writtenOff: 200e6, unexplained: 0 },
+      { writtenOff: 200e6, unexplained: 0 },
+    ];
+    expect(rest()).toMatchObject(expected);
+    world.run(2 * MINUTE_MS);
+    expect(rest()).toMatchObject(expected);
+    world.call(0, { user: 'ann', units: 19_700e6 });
+    expect(world.run(5_000).find(({ used }) => used > 1e9)?.reason).toBe('');
+  });
+
+  it('keeps its margin for a disconnected sidecar, whose share has grown since the backup', () => {
+    const { world, rule } = restoreFleet(400e6, 1);
+    world.run(5 * MINUTE_MS);
+    for (const at of [0, 1]) world.keepCalling(at, 10, () => ({ user: 'ann', units: 1e6 }));
+    world.run(MINUTE_MS);
+    expect(world.calls.at(-1)?.reason).not.toBe('');
+    expect(excessOf(rule, world.calls)).toBe(0);
+  });
+});

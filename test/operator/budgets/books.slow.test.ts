@@ -1,0 +1,128 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { WriteOff } from '../../../core/budgets/write-off.ts';
+import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { takeBackup } from '../../../operator/backup/backup.ts';
+import { restore } from '../../../operator/backup/restore.ts';
+import { memberKey } from '../../../operator/membership/cluster-layout.ts';
+import { readSavedUse } from '../../../operator/shards/use-table.ts';
+import type { Store } from '../../../operator/store/store.ts';
+import { call, startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { createMemoryStore } from '../store/memory-store.ts';
+
+const LIMIT = 1_000_000;
+const SHARD = shardOf({ namespace: 'default', policy: 'test' });
+const POLICY = policyOf([`{name: all, per: [], unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`]);
+const CALLS = 60;
+const clock = createClock();
+
+let world: ControlWorld;
+let store: Store;
+beforeEach(() => {
+  world = new ControlWorld();
+  store = createMemoryStore(clock, world.keys);
+});
+afterEach(() => world.close());
+
+async function spend(sidecar: Governed): Promise<void> {
+  for (let calls = 0; calls < CALLS; calls++)
+    await until(
+      () => call(sidecar),
+      ({ status }) => status === 200,
+    );
+}
+
+const get = (replica: WorldReplica, path: string) => fetch(`http://127.0.0.1:${replica.healthPort}${path}`);
+
+/** Waits until the budget counts as used what was called and what is written off, and has saved nothing unconfirmed. */
+function untilBalanced(owner: WorldReplica, calls: number): Promise<WriteOff[]> {
+  const read = async () => {
+    const { limits, leases } = await owner.shares();
+    const writeOffs = (await (await get(owner, '/v1/budgets/history')).json()) as WriteOff[];
+    const writtenOff = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
+    return { leases, writeOffs, unexplained: LIMIT - Number(limits[0]?.remaining) - calls - writtenOff };
+  };
+  const isBalanced = ({ leases, unexplained }: Awaited<ReturnType<typeof read>>) =>
+    leases.length > 0 && unexplained === 0;
+  return until(read, isBalanced).then(({ writeOffs }) => writeOffs);
+}
+
+/** Two replicas, and a sidecar that has made its calls. Some units are saved ahead. */
+async function startFleet(ownerStore = createMemoryStore(clock, world.keys)) {
+  const [first, second] = ['one', 'two'];
+  const names = preferredOwner(SHARD, [first, second]) === first ? [first, second] : [second, first];
+  const owner = await world.start(POLICY, { store: ownerStore, settings: { name: names[0] as string } });
+  const other = await world.start(POLICY, { settings: { name: names[1] as string } });
+  const sidecar = await startControlled([owner.address, other.address]);
+  await spend(sidecar);
+  await untilBalanced(owner, CALLS);
+  return { owner, other, sidecar, names };
+}
+
+const leaseOf = (name = ''): string =>
+  JSON.parse(world.keys.read(memberKey(name)).entries[0]?.value ?? '').lease;
+
+/** Waits until a new owner has closed its reconciliation, and so saved these calls as settled. */
+async function untilReconciled(wallMs: number) {
+  const [record] = await until(
+    () => readSavedUse(store, SHARD),
+    ([saved]) => saved !== undefined && saved.wallMs > wallMs && !saved.books?.isComplete,
+  );
+  return record;
+}
+
+it('an owner whose etcd lease expires keeps its exact count, even if another replica joins again first', async () => {
+  let canJoin = true;
+  const own = createMemoryStore(clock, world.keys);
+  const lease: Store['lease'] = (...given) =>
+    canJoin ? own.lease(...given) : Promise.reject(new Error('no etcd'));
+  const { owner, names } = await startFleet({ ...own, lease });
+  const [ownerLease, otherLease] = names.map(leaseOf);
+  canJoin = false;
+  const lostMs = clock.wallMs();
+  for (const id of [otherLease, ownerLease]) world.keys.endLease(id as string);
+  await until(
+    () => world.keys.read(memberKey(names[1] as string)).entries,
+    (entries) => entries.length > 0,
+  );
+  canJoin = true;
+  expect((await untilReconciled(lostMs))?.books?.settled).toBe(CALLS);
+  expect(await untilBalanced(owner, CALLS)).toEqual([]);
+});
+
+it('what a crashed owner had saved ahead is in the history and in a metric, and is sized by use', async () => {
+  const own = createMemoryStore(clock, world.keys);
+  const { other, names } = await startFleet(own);
+  const lease = leaseOf(names[0]);
+  await own.close();
+  world.keys.dropLease(lease);
+  await until(
+    async () => (await (await get(other, '/v1/budgets/history')).json()) as WriteOff[],
+    (history) => history.length > 0,
+  );
+  const writeOffs = await untilBalanced(other, CALLS);
+  expect(writeOffs).toMatchObject([{ act: { cause: 'owner-change' } }]);
+  const units = writeOffs[0]?.result.units;
+  expect(units).toBeLessThanOrEqual(CALLS);
+  expect(await (await get(other, '/metrics')).text()).toContain(
+    `flyball_control_budget_written_off_total{policy="default/test",limit="all",unit="Requests",cause="owner-change"} ${units}\n`,
+  );
+});
+
+it('a restore costs the stated percentage, and a running sidecar reports what it has spent since', async () => {
+  const first = await world.start(POLICY);
+  const sidecar = await startControlled([first.address]);
+  await spend(sidecar);
+  const from = await takeBackup(store, clock.wallMs());
+  await spend(sidecar);
+  await first.close();
+  await restore({ store, clock, from, spentPercent: 1, by: 'ann' });
+  const listen = { host: '127.0.0.1', port: Number(first.address.split(':').at(-1)) };
+  const second = await world.start(POLICY, { settings: { listen } });
+  expect(await untilBalanced(second, 2 * CALLS)).toMatchObject([
+    { act: { cause: 'restore' }, result: { units: LIMIT / 100 } },
+  ]);
+});
