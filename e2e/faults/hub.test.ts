@@ -1,7 +1,7 @@
 // Two clusters spend the budgets of one policy through a hub, with one provider as the judge. Each has agents of two
 // teams, which want more than they may have. The hub is installed as the guide says. The steps build on each other.
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -243,6 +243,19 @@ it('the hub is saved and restored, and the doctor starts it again', async () => 
   for (const site of [eu, us]) await expect.poll(() => readReason(site), PATIENCE).toBe('Enforced');
   expect(billed()).toBeLessThanOrEqual(BUDGET.company);
 }, 600_000);
+
+it('a higher amount reaches the running hub, and agents spend it', async () => {
+  const raised = join(folder, 'raised.yaml');
+  writeFileSync(raised, readFileSync(POLICY, 'utf8').replace('"0.45"', '"0.90"').replace('"0.40"', '"0.80"'));
+  await eu.installation.follow(`${GUIDE}#operate-the-hub`, { 'company.yaml': raised });
+  for (const { installation } of [eu, us]) await installation.kubectl('apply', '-f', raised);
+  await expect.poll(() => billed(), { timeout: 240_000 }).toBeGreaterThan(BUDGET.company + 1_000);
+}, 400_000);
+
+it("a cluster's control plane cannot be turned into a hub by mistake", async () => {
+  const values = ['hub.url=', 'hub.clusters={eu}', 'hub.tlsSecret=hub', 'hub.policies=none'];
+  await expect(us.installation.install(...values)).rejects.toThrow("would replace this cluster's control plane");
+});
 
 it('a cluster without a hub says so, and the fix of the doctor removes the scope', async () => {
   await us.installation.install('hub.url=');
