@@ -27,11 +27,16 @@ export const CHECKS: readonly Check[] = [
 
 export type { Diagnosis };
 
-/** Runs all checks of an installation. The findings are sorted by `causesFirst`. */
+/** Runs the checks that apply to the cluster. The findings are sorted by `causesFirst`. */
 export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
+  return runChecks(selectChecks(cluster), cluster);
+}
+
+/** All checks, unless the cluster runs only a hub. */
+export function selectChecks(cluster: ClusterSnapshot): readonly Check[] {
   // Policies without operators are a broken installation, not a cluster that only runs a hub.
   const isOnlyHub = hubsOf(cluster).length > 0 && operatorsOf(cluster).length + cluster.policies.length === 0;
-  return runChecks(isOnlyHub ? [HUB_NOT_READY] : CHECKS, cluster);
+  return isOnlyHub ? [HUB_NOT_READY] : CHECKS;
 }
 
 /** Runs these checks. The findings are sorted by `causesFirst`. */

@@ -3,10 +3,9 @@
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
-import type { Terminal } from '../command/command.ts';
 import { NARROWING_FLAGS } from '../command/namespace-flags.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
-import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
+import { CHECKS, diagnose, runChecks, selectChecks } from '../doctor/checks.ts';
 import { reportFindings } from '../doctor/report.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { readInstallSnapshot } from './install-snapshot.ts';
@@ -69,22 +68,16 @@ export const clusterDoctor = clusterCommand({
         `${flag} is for --before-install; without it the whole cluster is looked at`,
       );
     const kubectl = new Kubectl(settings);
-    const found = beforeInstall
-      ? runChecks(
-          BEFORE_INSTALL_CHECKS,
-          await readInstallSnapshot(kubectl, { namespace, release }).catch(explainDenial),
-        )
-      : await examineCluster(kubectl, terminal);
-    const checks = (beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length;
-    return reportFindings(found, { json, checks }, terminal);
+    if (beforeInstall) {
+      const cluster = await readInstallSnapshot(kubectl, { namespace, release }).catch(explainDenial);
+      const found = runChecks(BEFORE_INSTALL_CHECKS, cluster);
+      return reportFindings(found, { json, checks: BEFORE_INSTALL_CHECKS.length }, terminal);
+    }
+    const { cluster, skipped } = await readSnapshot(kubectl).catch(explainDenial);
+    for (const sentence of skipped) terminal.err(`warning: ${sentence}\n`);
+    return reportFindings(diagnose(cluster), { json, checks: selectChecks(cluster).length }, terminal);
   },
 });
-
-async function examineCluster(kubectl: Kubectl, terminal: Terminal): Promise<readonly Diagnosis[]> {
-  const { cluster, skipped } = await readSnapshot(kubectl).catch(explainDenial);
-  for (const sentence of skipped) terminal.err(`warning: ${sentence}\n`);
-  return diagnose(cluster);
-}
 
 function explainDenial(error: unknown): never {
   const rights = describeMissingRights(error);

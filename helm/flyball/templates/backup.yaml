@@ -26,7 +26,7 @@ spec:
           - name: backup
             image: {{ include "flyball.ownImage" . }}
             imagePullPolicy: {{ .Values.image.pullPolicy }}
-            args: [backup, save, /backups, --keep={{ .Values.backup.keep | int }}]
+            args: [backup, save, /backups, --keep={{ .Values.backup.keep | default 48 | int }}]
             env:
             {{- include "flyball.etcdEnv" . | nindent 12 }}
             {{- if $ownEtcd }}
