@@ -254,7 +254,9 @@ it('a higher amount reaches the running hub, and agents spend it', async () => {
 
 it("a cluster's control plane cannot be turned into a hub by mistake", async () => {
   const values = ['hub.url=', 'hub.clusters={eu}', 'hub.tlsSecret=hub', 'hub.policies=none'];
-  await expect(us.installation.install(...values)).rejects.toThrow("would replace this cluster's control plane");
+  await expect(us.installation.install(...values)).rejects.toThrow(
+    "would replace this cluster's control plane",
+  );
 });
 
 it('a cluster without a hub says so, and the fix of the doctor removes the scope', async () => {
