@@ -39,6 +39,12 @@ const PHASES: readonly Phase[] = [
     lastsMs: 1_000,
     next: () => ({ kind: 'LLM', model: 'slots' }),
   },
+  ...['own', 'one'].map((model) => ({
+    name: `the same, ${model} budget`,
+    callsPerSecond: 0.5,
+    lastsMs: 1_000,
+    next: () => ({ kind: 'LLM', model }) as const,
+  })),
   { name: 'hot limit, 1 key', callsPerSecond: HOT_WANTED, lastsMs: 0, next: () => ({ kind: 'Tool' }) },
   {
     name: `hot limit, ${KEYS} keys`,
@@ -56,6 +62,8 @@ spec:
   limits:
   - {name: slow, match: {kinds: [LLM], models: [m]}, per: [agent], unit: Requests, rates: [{limit: 3600, window: 1h}]}
   - {name: slots, match: {kinds: [LLM], models: [slots]}, per: [agent], unit: Concurrency, max: 10}
+  - {name: own, match: {kinds: [LLM], models: [own]}, per: [agent], unit: Requests, budget: {limit: 1000000, period: Month}}
+  - {name: one, match: {kinds: [LLM], models: [one]}, unit: Requests, budget: {limit: 1000000000, period: Month}}
   - {name: hot, match: {kinds: [Tool]}, unit: Requests, rates: [{limit: ${HOT_SHARE * count}, window: 1s}]}
   - {name: keys, match: {kinds: [HTTP]}, per: [user], unit: Requests, rates: [{limit: ${(HOT_SHARE * count) / KEYS}, window: 1s}]}
 `;
