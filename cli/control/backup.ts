@@ -30,7 +30,7 @@ export const BACKUP_SETTINGS = {
   spentPercent: {
     flag: '--spent-percent',
     parser: count(0, 100),
-    doc: 'restore: the percentage of each budget that counts as spent since the backup, in addition to what sidecars may hold. 100 exhausts all budgets.',
+    doc: 'restore: the percentage of each budget to write off for spending since the backup. 100 exhausts all budgets.',
   },
   keep: {
     flag: '--keep',
@@ -108,7 +108,7 @@ export async function toBackupTask({
     const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
     return (
       `restored the state of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
-      `budget keys with ${spentPercent}% or more counted as spent: ${budgetKeys}\nstart the control plane now\n`
+      `budget keys with ${spentPercent}% written off: ${budgetKeys}\nstart the control plane now; \`budget history\` then lists the write-offs\n`
     );
   };
 }

@@ -136,7 +136,6 @@ const OPTIONAL = {
   setBack: isSetBack,
   chunk: isChunk,
   accounts: isChunkAccounts,
-  books: isSavedBooks,
 };
 
 function readRecord({ key, value }: StoreEntry): UseRecord {
@@ -149,7 +148,9 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);
-  if (isRecord) return { ...data, periodEndMs } as UseRecord; // Checked above, field by field.
+  // The books have numbers that sidecars have reported. Without them the usage is still right.
+  const books = isSavedBooks(data.books) ? data.books : undefined;
+  if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // Checked above, field by field.
   throw new Problem(
     'INVALID',
     `${key} in etcd is not what flyball wrote: put it back, or delete it, and what was used is forgotten`,

@@ -54,7 +54,8 @@ it(
     const stopLoad = startLoad(sidecars, 'full');
     // By then each has a share.
     await until(callAll, (answers) => answers.every(({ status }) => status === 200));
-    for (let i = 0; i < 5; i++) {
+    // A share of a budget follows the slower half of the sidecar's use so far, less one call. Both halves need several.
+    for (let i = 0; i < 12; i++) {
       await callAll();
       await pause(500);
     }

@@ -88,7 +88,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
   expect(history).toMatch(
     new RegExp(`write-off +default/test/all +${toUsd(share)} USD .* default/lost is lost`),
   );
-  const command = /has not spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
+  const command = /no call has spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(
     `"command":"${command}","limit":"default/test/all","name":"default/lost","value":${share}`,
   );

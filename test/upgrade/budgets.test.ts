@@ -1,0 +1,40 @@
+// The budgets that version 0.3 stored have no books. That version wrote `released/1e33acdf/`, which is never regenerated.
+// Three keys have each counted 12 calls and a share of 10. Two shares were written off, and the sidecar `away` has the third.
+
+import { readFileSync } from 'node:fs';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { HistoryRecord } from '../../core/budgets/write-off.ts';
+import { ControlWorld } from '../operator/control-world.ts';
+import { until } from '../sidecar/until.ts';
+
+const ETCD = readFileSync(new URL('released/1e33acdf/budgets-etcd.jsonl', import.meta.url), 'utf8')
+  .trimEnd()
+  .split('\n')
+  .map((line) => JSON.parse(line) as [key: string, value: string]);
+
+/** When `away` was last seen. A sidecar is forgotten after a day. */
+const RECORDED_MS = 1_798_549_952_720;
+
+it('keeps the usage and the write-offs of 0.3, and writes off the share of a sidecar that it knew', async () => {
+  vi.setSystemTime(RECORDED_MS + 60_000);
+  onTestFinished(() => void vi.useRealTimers());
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { policies = [], data = [] } = Object.groupBy(ETCD, ([key]) => (key.includes('/registry/') ? 'policies' : 'data'));
+  world.keys.write([], data.map(([key, value]) => ({ kind: 'put', key, value })));
+  const replica = await world.start(policies[0]?.[1] ?? '');
+  const url = `http://127.0.0.1:${replica.healthPort}`;
+  const remaining = async () =>
+    Object.fromEntries((await replica.shares()).limits.map(({ key, remaining }) => [key['tag:project'], remaining]));
+  const stored = { 'trip-a': 78, 'trip-b': 88, 'trip-c': 78 };
+  expect(await until(remaining, (left) => 'trip-a' in left)).toMatchObject(stored);
+
+  await fetch(`${url}/v1/forget?sidecar=default/away`, { method: 'POST' });
+  const history = await until(
+    async () => (await (await fetch(`${url}/v1/budgets/history`)).json()) as HistoryRecord[],
+    ({ length }) => length === 4,
+  );
+  const lost = { act: { kind: 'write-off', cause: 'sidecar-lost' }, result: { units: 10 } };
+  expect(history).toMatchObject([{ act: { kind: 'add' } }, lost, lost, lost]);
+  expect(await remaining()).toMatchObject(stored);
+});
