@@ -2,6 +2,8 @@
 // the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import type { ControlPlaneView } from '../cli/top/control-plane-view.ts';
 import { listOf, mapOf } from '../core/common/plain-value.ts';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
@@ -19,17 +21,20 @@ beforeAll(async () => {
 afterAll(() => flyball?.cluster.stop());
 
 /** Creates a pod as a dry run. Resolves to the user id of its sidecar; rejects if the pod is denied. */
-function trySidecar(spec: object = {}): Promise<string> {
+async function trySidecar(spec: object = {}): Promise<number> {
   const pod = ['run', 'trial', '-n', 'agents', '--image=example.com/agent:1', '--dry-run=server'];
   const uid = 'jsonpath={.spec.initContainers[0].securityContext.runAsUser}';
-  return flyball.kubectl(...pod, `--overrides=${JSON.stringify({ spec })}`, '-o', uid);
+  return Number(await flyball.kubectl(...pod, `--overrides=${JSON.stringify({ spec })}`, '-o', uid));
 }
 
 async function expectSharedLimit(): Promise<void> {
   await expect.poll(() => flyball.conditionOf('Enforced'), PATIENT).toMatchObject({ status: 'True' });
-  const agents = new AgentsUnderLimit(flyball);
-  await agents.recover(90_000);
-  expect(await agents.during(() => agents.recover(60_000))).toMatchObject({ over: 0 });
+  const countCalls = async (): Promise<number> => (await flyball.meter()).arrivals.length;
+  const seen = await new AgentsUnderLimit(flyball).during(async () => {
+    const before = await countCalls();
+    await expect.poll(countCalls, PATIENT).toBeGreaterThan(before + 50);
+  });
+  expect(seen.over).toBe(0);
 }
 
 async function replaceNodeRules(table: string, chain: string): Promise<void> {
@@ -39,13 +44,13 @@ async function replaceNodeRules(table: string, chain: string): Promise<void> {
 
 describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
   it('etcd, the operators and the pod of helm test run', async () => {
-    await flyball.install('etcd.replicas=3');
+    await flyball.install('etcd.replicas=3', 'etcd.image.tag=3.6.8');
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
   });
 
   it('the hook of an upgrade runs', async () => {
-    await flyball.install('etcd.replicas=3', 'etcd.image.tag=3.6.8');
+    await flyball.install('etcd.replicas=3');
     const reasons = await flyball.kubectl(
       'get',
       'events',
@@ -61,13 +66,68 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     await flyball.apply('policy.yaml');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
     await expectSharedLimit();
-    expect(await trySidecar()).toBe('1000659998');
+    expect(await trySidecar()).toBe(1_000_659_998);
     await expect(trySidecar({ securityContext: { runAsUser: 1_000_659_998 } })).rejects.toThrow(
       'the user id 1000659998 is reserved',
     );
     await expect(trySidecar({ securityContext: { runAsUser: 15_580 } })).rejects.toThrow(
       'must be in the range',
     );
+  });
+
+  it('a scheduled backup runs', async () => {
+    await flyball.follow('docs/kubernetes/production.md#schedule-backups');
+    const job = ['job/first-backup', '-n', 'flyball'];
+    expect(await flyball.kubectl('get', ...job, '-o', 'jsonpath={.status.succeeded}')).toBe('1');
+  });
+
+  it('the pods of a hub and of the reader of backups are admitted', async () => {
+    const values =
+      'hub.clusters={eu},hub.tlsSecret=hub,hub.policies=none,backup.schedule=@hourly,backup.claim=backups';
+    const chart = new URL('../helm/flyball', import.meta.url).pathname;
+    const rendered = await flyball.cluster.run('helm', [
+      'template',
+      'hub',
+      chart,
+      '-n',
+      'flyball',
+      '--validate',
+      '--set',
+      values,
+      '--set',
+      'serviceAccount.name=default,serviceAccount.create=false',
+    ]);
+    const specs = parseAllDocuments(rendered)
+      .map((each) => each.toJS() ?? {})
+      .flatMap(({ kind, spec }) =>
+        kind === 'Deployment'
+          ? [spec.template.spec]
+          : kind === 'CronJob'
+            ? [spec.jobTemplate.spec.template.spec]
+            : [],
+      );
+    const items = specs.map((spec) => ({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { generateName: 'trial-' },
+      spec,
+    }));
+    const create = [
+      'create',
+      '-n',
+      'flyball',
+      '--dry-run=server',
+      '-f',
+      '-',
+      '-o',
+      'jsonpath={.spec.containers[0].name} ',
+    ];
+    const admitted = await flyball.cluster.run(
+      'kubectl',
+      create,
+      JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
+    );
+    expect(admitted.trim().split(' ').sort()).toEqual(['backup', 'hub', 'reader']);
   });
 
   it('kubectl flyball inject chooses the same id', async () => {
@@ -113,18 +173,25 @@ describe('in a mesh that allows only registered services', { timeout: 600_000 },
     );
   }
 
+  /** The connections between the three sidecars and the two replicas. */
+  async function countConnections(): Promise<number> {
+    const { replicas } = JSON.parse(await flyball.kubectl('flyball', 'top', '--json')) as ControlPlaneView;
+    return replicas.reduce((sum, { sidecars = 0 }) => sum + sidecars, 0);
+  }
+
   it('sidecars reach the replicas through the headless Service, and not without it', async () => {
+    await expect.poll(countConnections, PATIENT).toBe(6);
     const service = await flyball.kubectl('get', 'service/flyball-replicas', '-n', 'flyball', '-o', 'json');
     await flyball.kubectl('delete', 'service/flyball-replicas', '-n', 'flyball', '--cascade=foreground');
     await allowOnlyRegistered();
-    const agents = new AgentsUnderLimit(flyball);
-    await expect.poll(() => agents.recover(1).then(() => 'used', String), PATIENT).toContain('not used');
+    await expect.poll(countConnections, PATIENT).toBeLessThan(6);
 
     await flyball.cluster.run('kubectl', ['create', '-f', '-'], service);
     await expect
       .poll(listRegistered, PATIENT)
       .toSatisfy((all: string[]) => all.filter((each) => each.endsWith(' 15590')).length >= 3);
     await allowOnlyRegistered();
+    await expect.poll(countConnections, PATIENT).toBe(6);
     await expectSharedLimit();
     await flyball.cluster.onNode('nft delete table inet mesh');
   });
@@ -132,12 +199,7 @@ describe('in a mesh that allows only registered services', { timeout: 600_000 },
 
 describe('with an API server that cannot reach pod addresses', { timeout: 600_000 }, () => {
   it('pods get their sidecar only with hostNetwork', async () => {
-    await flyball.kubectl('delete', 'crd/securitycontextconstraints.security.openshift.io');
-    await flyball.kubectl(
-      'delete',
-      'validatingadmissionpolicybinding,mutatingadmissionpolicybinding',
-      'restricted-v2',
-    );
+    await flyball.kubectl('delete', 'validatingadmissionpolicybinding', 'restricted-v2');
     // Kubelet shares this network with the API server, so only the webhook's port is blocked.
     await replaceNodeRules(
       'overlay',
@@ -151,7 +213,7 @@ describe('with an API server that cannot reach pod addresses', { timeout: 600_00
     const onHost = () =>
       flyball.kubectl('get', 'pods', ...OPERATORS, '-o', 'jsonpath={.items[*].spec.hostNetwork}');
     await expect.poll(onHost, PATIENT).toBe('true');
-    await expect.poll(() => trySidecar().catch(String), PATIENT).toBe('1000659998');
+    await expect.poll(() => trySidecar().catch(String), PATIENT).toBe(1_000_659_998);
     await expectSharedLimit();
   });
 });

@@ -120,7 +120,10 @@ describe('the chart', () => {
   });
 
   it('leaves the ids of its pods to OpenShift, and allows its name servers', () => {
-    const values = EVERYTHING.flatMap((value) => ['--set', value]);
+    const values = [...EVERYTHING, 'backup.schedule=@hourly', 'backup.claim=backups'].flatMap((value) => [
+      '--set',
+      value,
+    ]);
     const text = template('--api-versions', 'security.openshift.io/v1', ...values);
     expect(text).not.toMatch(/(?:runAsUser|runAsGroup|fsGroup):|"?port"?: ?53\b/);
     for (const { metadata } of podsOf(parse(text)).values())

@@ -1,5 +1,7 @@
 // An operator on a real API server without nodes: what people and pods see of it.
 
+import { once } from 'node:events';
+import { request as httpsRequest } from 'node:https';
 import { networkInterfaces } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Metadata, status } from '@grpc/grpc-js';
@@ -49,6 +51,8 @@ describe('an operator', () => {
   let etcd: Etcd;
   let store: Store;
   let folder: Folder;
+  /** Of the webhooks. */
+  let port: number;
   let operator: Awaited<ReturnType<typeof startOperator>>;
   const clients: ControlClient[] = [];
 
@@ -63,7 +67,7 @@ describe('an operator', () => {
     [server, etcd] = await Promise.all([startApiServer(), startEtcd()]);
     folder = createFolder({ token: server.token });
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
-    const [port = 0] = await freePorts(1);
+    [port = 0] = await freePorts(1);
     server.kubectl('apply', '--server-side', '-f', CRDS);
     server.kubectl('wait', '--for=condition=Established', 'crd', '--all');
     for (const name of ['flyball', 'agents', 'trials']) {
@@ -424,5 +428,18 @@ describe('an operator', () => {
     const { spec } = await ask({ method: 'POST', path: `${trials}/pods?dryRun=All`, body });
     expect(listOf(mapOf(spec).initContainers).length).toBe(1);
     expect((await ask({ method: 'GET', path: `${trials}/configmaps` })).items).toEqual([]);
+  });
+
+  it('keeps serving its webhooks after it is told to stop, and closes their connections', async () => {
+    const closed = operator.close();
+    const probe = { host: LOOPBACK, port, path: '/pods', method: 'POST', rejectUnauthorized: false };
+    const review = { request: { uid: 'u', namespace: 'trials', dryRun: true, object: { spec: AGENT } } };
+    const [response] = await once(httpsRequest(probe).end(JSON.stringify(review)), 'response');
+    expect(response.resume()).toMatchObject({ statusCode: 200, headers: { connection: 'close' } });
+    const body = { metadata: { name: 'last' }, spec: AGENT };
+    const { spec } = await ask({ method: 'POST', path: `${PODS}?dryRun=All`, body });
+    expect(listOf(mapOf(spec).initContainers).length).toBe(1);
+    await ask({ method: 'DELETE', path: CALLS });
+    await closed;
   });
 });
