@@ -18,12 +18,15 @@ it.each(
 )('%s is never exceeded, whatever is lost, late, disconnected, restarted or dead, and serves again afterwards', (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
-      const { world, rule, story } = runFaultyWorld(limit, seed);
+      const { world, rule, story, endCalls } = runFaultyWorld(limit, seed);
       expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
-      for (const { unexplained } of rule.shape.calendar ? booksOf(world) : [])
-        expect(unexplained, story.join('\n')).toBeLessThanOrEqual(0);
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
+      if (rule.shape.calendar === undefined) return;
+      endCalls();
+      world.run(5_000);
+      for (const { user, unexplained } of booksOf(world))
+        if (user !== 'new') expect(unexplained, story.join('\n')).toBeLessThanOrEqual(0);
     }),
     { numRuns: 12, examples: REGRESSION_SEEDS },
   );

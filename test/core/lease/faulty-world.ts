@@ -86,7 +86,10 @@ export function runFaultyWorld(
   if (!hasOwner) world.startOwner();
   for (const at of habits.keys()) world.heal(at);
   world.run(20_000);
-  return { world, rule, story };
+  const endCalls = (): void => {
+    for (const habit of habits) habit.percent = 0;
+  };
+  return { world, rule, story, endCalls };
 }
 
 /**

@@ -153,14 +153,17 @@ describe('a write-off', () => {
     world.startOwner();
     world.run(5_000);
     lose(world);
-    expect(world.lost).toHaveLength(1);
+    expect(world.lost.filter(({ cause }) => cause === 'sidecar-lost')).toHaveLength(1);
   });
 
-  it('is not made for a share that the next process continues with', () => {
+  it('is only the part of a share that the next process does not continue with', () => {
     const world = useBudget();
+    const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;
     world.restart(0);
-    world.run(5_000);
-    expect(world.lost).toEqual([]);
+    const resumed = world.sidecars[0]?.kept?.shares[0]?.level ?? 0;
+    world.run(15_000);
+    expect(resumed).toBeGreaterThan(held / 2);
+    expect(world.lost).toMatchObject([{ cause: 'sidecar-restart', units: held - resumed }]);
   });
 
   it('is not made for a share from an earlier owner whose period is over', () => {
