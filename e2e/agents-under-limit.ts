@@ -71,6 +71,9 @@ export class AgentsUnderLimit {
 
   async #arrived(): Promise<readonly Arrived[]> {
     const { arrivals } = await this.#flyball.meter();
-    return arrivals.map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
+    // The agents of spenders.ts have other limits.
+    return arrivals
+      .filter(({ account }) => !account.startsWith('spender-'))
+      .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));
   }
 }

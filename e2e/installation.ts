@@ -19,9 +19,9 @@ export class Installation {
     this.cluster = cluster;
   }
 
-  /** A new cluster with the images, those of more `programs` too, and the provider. */
-  static async create(name: string, programs: Programs = {}): Promise<Installation> {
-    const cluster = await startCluster(name);
+  /** A new cluster with the images, those of more `programs` too, and the provider. `env` is that of `startCluster`. */
+  static async create(name: string, programs: Programs = {}, env = process.env): Promise<Installation> {
+    const cluster = await startCluster(name, env);
     await buildImages((archive) => cluster.load(archive), programs);
     const installation = new Installation(cluster);
     await installation.apply('provider.yaml');

@@ -20,5 +20,5 @@ export function findTestbed(env = process.env): string | undefined {
 /** Starts an empty cluster of this name, in place of an earlier one. */
 export async function startCluster(name: string, env = process.env): Promise<Cluster> {
   const testbed = findTestbed(env);
-  return testbed === undefined ? createKindCluster(name, env) : createTestbedCluster(testbed, name);
+  return testbed === undefined ? createKindCluster(name, env) : createTestbedCluster(testbed, name, env);
 }

@@ -7,8 +7,12 @@ import { toNetworkRules } from './network-rules.ts';
 import { runProgram } from './program.ts';
 
 /** Starts it. Needs root. */
-export async function createTestbedCluster(folder: string, name: string): Promise<Cluster> {
-  const env = { ...process.env, KUBE_NETNS: name };
+export async function createTestbedCluster(
+  folder: string,
+  name: string,
+  given = process.env,
+): Promise<Cluster> {
+  const env = { ...given, KUBE_NETNS: name };
   const run = (script: string, args: readonly string[], input?: string): Promise<string> =>
     runProgram(join(folder, script), args, { env, input });
   await run('up', []);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
+import { expectBalanced, SPENDER, Spenders } from '../spenders.ts';
 
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathname;
@@ -21,7 +22,7 @@ const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
 const FILE = { 'flyball.backup': join(folder, 'flyball.backup') };
 
 beforeAll(async () => {
-  flyball = await Installation.create('flyball-etcd');
+  flyball = await Installation.create('flyball-etcd', SPENDER);
 }, 600_000);
 
 afterAll(async () => {
@@ -85,32 +86,42 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
 });
 
 describe('an etcd of three members', { timeout: 900_000 }, () => {
+  let spenders: Spenders;
+
   beforeAll(async () => {
     await flyball.cluster.enforceNetworkPolicies();
     await helm('install', 'flyball', CHART, '--set', 'etcd.replicas=3,networkPolicy.enabled=true', ...WAIT);
     await flyball.startAgents();
     await applyPolicy('first');
+    spenders = await Spenders.create(flyball);
+    await spenders.scale(1);
   }, 900_000);
 
   it('replaces a member that has lost its volume, and loses nothing', async () => {
     await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
     const record = await verify();
-    expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain(
-      'was replaced',
-    );
-    // Now the new one is needed for a majority.
-    await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
-    await expect.poll(verify, { timeout: 120_000 }).toBe(record);
+    const cost = await spenders.during(async () => {
+      expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain(
+        'was replaced',
+      );
+      // Now the new one is needed for a majority.
+      await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
+      await expect.poll(verify, { timeout: 120_000 }).toBe(record);
+    });
+    expectBalanced(cost);
   });
 
   it('is restored from a backup: agents go on without a restart', async () => {
     const before = await agents();
-    await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
-    await applyPolicy('lost');
-    await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
-    expect(await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE)).toContain(
-      'with 1 gap',
-    );
+    const cost = await spenders.during(async () => {
+      await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
+      await applyPolicy('lost');
+      await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
+      expect(await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE)).toContain(
+        'with 1 gap',
+      );
+    });
+    expectBalanced(cost);
     await applyPolicy('after');
     const revision = ['get', 'frlp', 'code-review', '-n', 'agents', '-o', 'jsonpath={.status.revision}'];
     await expect.poll(() => flyball.kubectl(...revision), { timeout: 60_000 }).toMatch(/^\d{12}$/);

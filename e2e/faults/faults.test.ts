@@ -1,20 +1,24 @@
 // Faults in a cluster under load. Agents constantly want three times their limit. The provider's meter must never show
-// more calls than the limit allows.
+// more calls than the limit allows, and the books of two budgets must balance after each fault.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit, type Seen } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
+import { expectBalanced, SPENDER, Spenders } from '../spenders.ts';
 
 let flyball: Installation;
 let agents: AgentsUnderLimit;
+let spenders: Spenders;
 
 beforeAll(async () => {
-  flyball = await Installation.create('flyball-faults');
+  flyball = await Installation.create('flyball-faults', SPENDER);
   await flyball.install();
   await flyball.startAgents();
   await flyball.apply('policy.yaml');
   await flyball.waitFor('Enforced=True');
+  spenders = await Spenders.create(flyball);
+  await spenders.scale(1);
   agents = new AgentsUnderLimit(flyball);
   await agents.recover(60_000);
 }, 300_000);
@@ -38,6 +42,7 @@ describe('no more comes through than the limit says, and agents go on, when', ()
     ['all replicas are killed', () => kill('KILL', OPERATOR)],
     ['etcd is killed', () => kill('KILL', '[e]tcd --name=flyball-etcd-0')],
     ['a sidecar is killed for its memory', () => kill('KILL', SIDECAR, 1)],
+    ['all sidecars are killed', () => kill('KILL', SIDECAR)],
     [
       'the API server is away for a minute',
       async () => {
@@ -65,12 +70,15 @@ describe('no more comes through than the limit says, and agents go on, when', ()
   ])(
     '%s',
     async (_what, happening) => {
-      const seen: Seen = await agents.during(async () => {
-        await happening();
-        await agents.recover(60_000);
+      const cost = await spenders.during(async () => {
+        const seen: Seen = await agents.during(async () => {
+          await happening();
+          await agents.recover(60_000);
+        });
+        expect(seen.over).toBe(0);
+        await flyball.waitFor('Enforced=True');
       });
-      expect(seen.over).toBe(0);
-      await flyball.waitFor('Enforced=True');
+      expectBalanced(cost);
     },
     300_000,
   );
@@ -104,6 +112,8 @@ describe('no more comes through than the limit says, and agents go on, when', ()
 
 describe('the status of a policy', () => {
   it('names a sidecar that does not take a new version', async () => {
+    // The frozen sidecar must be one that this policy selects.
+    await flyball.kubectl('delete', 'namespace', 'bank');
     await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', '--replicas=3');
     // Sidecars of pods that are ending run as well.
     const pods = (): Promise<string> => flyball.kubectl('get', 'pods', '-n', 'agents', '--no-headers');

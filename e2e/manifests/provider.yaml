@@ -15,7 +15,8 @@ spec:
       - name: provider
         image: example.com/provider:1
         args: [--host, 0.0.0.0, --port, '8080']
-        readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
+        # On a busy machine, probes time out.
+        readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1, failureThreshold: 30}
 ---
 apiVersion: v1
 kind: Service

@@ -74,6 +74,10 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 e2e: build etcd testbed ## run all cluster tests, also the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.35.0 selects the version
 	vitest run --config e2e/vitest.config.ts
 
+.PHONY: e2e-books
+e2e-books: build etcd testbed ## drain, restart, kill, upgrade and restore under load, and check budgets against the provider's meter; needs FLYBALL_TESTBED
+	FLYBALL_FAULTS=1 vitest run --config e2e/vitest.config.ts e2e/faults/books
+
 .PHONY: e2e-faults
 e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
 	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED_COMMIT) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)

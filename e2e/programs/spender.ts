@@ -1,0 +1,80 @@
+// An agent that spends about a cent on each call, under both budgets of manifests/spenders.yaml. It also wants
+// the whole rate of that policy for itself. It never retries.
+//
+// A test steers it on port 8081: `/rate/N` sets the calls per second under each budget, and `/rate/0` responds once
+// no call is open. The response is a SpenderState, which is also the last line of the log.
+
+import { createServer } from 'node:http';
+
+/** `failed`: the calls that got no response of the model, for any reason but a limit that was reached. */
+export type SpenderState = { failed: number; isExhausted: boolean };
+
+type Call = { readonly limit: string; readonly model: string; readonly tokens: number };
+
+/** Their prices per token are whole millionths of a dollar, so nobody has to round. */
+const BUDGET_CALLS: readonly Call[] = [
+  { limit: 'large', model: 'claude-sonnet-4-5', tokens: 660 },
+  { limit: 'small', model: 'claude-haiku-4-5', tokens: 2_000 },
+];
+const RATE_CALL: Call = { limit: 'rate', model: 'claude-opus-4-5', tokens: 1 };
+const RATE_INTERVAL_MS = 500;
+
+const state: SpenderState = { failed: 0, isExhausted: false };
+const open = new Set<Promise<void>>();
+let timers: readonly NodeJS.Timeout[] = [];
+
+const print = (line: string): boolean => process.stdout.write(`${line}\n`);
+
+function fail(cause: unknown): void {
+  state.failed += 1;
+  print(`${new Date().toISOString()} ${cause}`);
+}
+
+async function send({ limit, model, tokens }: Call): Promise<void> {
+  const now = String(Date.now());
+  const response = await fetch(`${process.env.ANTHROPIC_BASE_URL}/v1/messages`, {
+    method: 'POST',
+    headers: {
+      'content-type': 'application/json',
+      'anthropic-version': '2023-06-01',
+      'x-api-key': `spender-${limit}`,
+      'x-provider-output-tokens': String(tokens),
+      'x-sent-ms': now,
+    },
+    body: JSON.stringify({ model, max_tokens: tokens, messages: [{ role: 'user', content: `${now}?` }] }),
+  });
+  const body = await response.text();
+  if (response.headers.get('flyball-reason') === 'BUDGET_EXHAUSTED') state.isExhausted = true;
+  else if (!response.ok && !(limit === 'rate' && response.status === 429))
+    fail(`${limit} ${response.status} ${body}`);
+}
+
+function repeat(call: Call, intervalMs: number): NodeJS.Timeout {
+  return setInterval(async () => {
+    const sent = send(call).catch(fail);
+    open.add(sent);
+    await sent;
+    open.delete(sent);
+  }, intervalMs);
+}
+
+async function setRate(perSecond: number): Promise<string> {
+  for (const timer of timers) clearInterval(timer);
+  if (perSecond === 0) await Promise.all(open);
+  else
+    timers = [
+      repeat(RATE_CALL, RATE_INTERVAL_MS),
+      ...BUDGET_CALLS.map((call) => repeat(call, 1_000 / perSecond)),
+    ];
+  return JSON.stringify(state);
+}
+
+const server = createServer(async ({ url = '' }, response) => {
+  response.end(await setRate(Number(url.split('/').at(-1))));
+}).listen(8081);
+
+process.once('SIGTERM', async () => {
+  server.close();
+  print(await setRate(0));
+});
+await setRate(Number(process.env.AGENT_CALLS_PER_S));
