@@ -65,7 +65,6 @@ export class ControlReplica implements ClaimUser {
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #tasks: SharedTasks;
-  readonly #writeOffs: WriteOffRecorder;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   readonly stops: ReplicaStops;
@@ -98,7 +97,6 @@ export class ControlReplica implements ClaimUser {
       isMember: (name) => this.#isMember(name),
       markDead: (sidecar) => this.hub.markDead(sidecar),
     });
-    this.#writeOffs = this.#createWriteOffs();
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
@@ -164,7 +162,6 @@ export class ControlReplica implements ClaimUser {
     this.#stopBudgetWorker?.();
     await this.policyFlow.publisher.close();
     await this.#membership?.leave();
-    await this.#writeOffs.close();
     await this.#register.close();
     // The other replicas may not know yet which sidecars ended last.
     await this.#reconciler.reconcile();
@@ -268,14 +265,13 @@ export class ControlReplica implements ClaimUser {
       safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
       findSidecars: () => this.#reconciler.expected(),
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
-      onLost: (losses) => this.#writeOffs.record(losses),
+      writeOffs: this.#createWriteOffs(),
     });
   }
 
   #createWriteOffs(): WriteOffRecorder {
     return new WriteOffRecorder({
       ...this.#options,
-      register: this.budgets,
       nameOf: (instance) => this.#register.nameOf(instance),
       onLoss: (loss) => {
         this.notices.writtenOff(loss);

@@ -2,7 +2,7 @@
 //
 //   asked/ID        a pending change. Any replica writes it, and the budget's owner applies it.
 //   acts/ID         the change and its result. Written by that owner, once the budget is saved.
-//   write-offs/ID   units that count as spent as a precaution. Written by that owner.
+//   write-offs/ID   units that count as spent as a precaution. Written by that owner, with the budget.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -24,7 +24,6 @@ import {
   type StoreEntry,
   type WriteCondition,
 } from '../store/store.ts';
-import { toWriteParts } from '../store/write-parts.ts';
 
 const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTIONS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
@@ -40,6 +39,11 @@ export type PendingAction = { readonly act: BudgetAction; readonly entry: StoreE
 /** The write that queues a change for the owner of its budget. */
 export function toPendingWrite(action: BudgetAction): StoreChange {
   return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
+}
+
+/** The write that adds a write-off to the history. */
+export function toWriteOffWrite(writeOff: WriteOff): StoreChange {
+  return { kind: 'put', key: WRITE_OFFS_PREFIX + writeOff.act.id, value: JSON.stringify(writeOff) };
 }
 
 /** Every method rejects with the Problems of the store. */
@@ -77,13 +81,6 @@ export class BudgetRegister {
       isPending = (await this.#store.write(conditions, [toPendingWrite(action)])).kind === 'written';
     } while (this.#clock.nowMs() < untilMs);
     return { outcome: 'pending' };
-  }
-
-  /** Adds write-offs to the history. It is safe to retry. */
-  async writeOff(writeOffs: readonly WriteOff[]): Promise<void> {
-    const values = new Map(writeOffs.map((each) => [WRITE_OFFS_PREFIX + each.act.id, JSON.stringify(each)]));
-    const changes = Array.from(values, ([key, value]): StoreChange => ({ kind: 'put', key, value }));
-    for (const part of toWriteParts(changes)) await this.#store.write([], part);
   }
 
   /** Every action that was done and every write-off, the oldest first. */

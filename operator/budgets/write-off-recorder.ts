@@ -1,6 +1,6 @@
-// Records write-offs: in the log, a metric and the history, and with whoever sends events.
+// Turns losses into rows of the history, and announces them once they are saved: in the log, in a metric, and to
+// whoever sends events. A shard saves the rows in the same write as the usage that counts them.
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toGiveBackWords, toWriteOffReason, type WriteOff } from '../../core/budgets/write-off.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -12,10 +12,8 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import type { BudgetRegister } from './budget-register.ts';
 
 export type WriteOffOptions = {
-  readonly register: Pick<BudgetRegister, 'writeOff'>;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'writtenOff'>;
@@ -25,45 +23,31 @@ export type WriteOffOptions = {
   onLoss(loss: BudgetLoss): void;
 };
 
-/** Retry interval after a store failure. */
-const RETRY_MS = 1_000;
-
-/** While the store takes nothing, older ones are only in the log. */
-const MAX_UNSAVED = 10_000;
-
 export class WriteOffRecorder {
   readonly #options: WriteOffOptions;
-  /** Write-offs that are not in the history yet, oldest first. */
-  #unsaved: readonly WriteOff[] = [];
-  #saving: Promise<void> | undefined;
-  #isClosed = false;
 
   constructor(options: WriteOffOptions) {
     this.#options = options;
   }
 
-  /** Announces the losses at once. They enter the history as soon as the store answers. */
-  record(losses: readonly KeyLoss[]): void {
-    const { nameOf, clock, onLoss } = this.#options;
+  /** The write-offs of these losses, grouped by budget, cause and holder. */
+  prepare(losses: readonly KeyLoss[]): BudgetLoss[] {
+    const { nameOf, clock } = this.#options;
     const atMs = Math.floor(clock.wallMs());
     const groups = Map.groupBy(losses, ({ cause, holder, bucket }) => `${cause} ${holder} ${bucket.ruleId}`);
-    for (const [first, ...others] of groups.values()) {
-      if (first === undefined) continue;
-      const sidecar = first.holder === undefined || first.cause === 'cluster-lost' ? undefined : nameOf(first.holder);
-      const reason = toWriteOffReason(first.cause, sidecar ?? first.holder);
-      const toRecord = (loss: KeyLoss): WriteOff => toWriteOff(loss, reason, atMs);
-      const writeOffs = [toRecord(first), ...others.map(toRecord)] as const;
-      for (const writeOff of writeOffs) this.#report(writeOff, sidecar);
-      onLoss({ sidecar, writeOffs });
-      this.#unsaved = [...this.#unsaved, ...writeOffs].slice(-MAX_UNSAVED);
-      this.#saving ??= this.#save();
-    }
+    return [...groups.values()].flatMap(([first, ...others]) => {
+      if (first === undefined) return [];
+      const { cause, holder } = first;
+      const sidecar = holder === undefined || cause === 'cluster-lost' ? undefined : nameOf(holder);
+      const reason = toWriteOffReason(cause, sidecar ?? holder);
+      const toRow = (loss: KeyLoss): WriteOff => toWriteOff(loss, reason, atMs);
+      return { sidecar, writeOffs: [toRow(first), ...others.map(toRow)] as const };
+    });
   }
 
-  /** Stops retrying, and waits for the write that is running. Never rejects. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#saving;
+  announce(loss: BudgetLoss): void {
+    for (const writeOff of loss.writeOffs) this.#report(writeOff, loss.sidecar);
+    this.#options.onLoss(loss);
   }
 
   #report(writeOff: WriteOff, sidecar: string | undefined): void {
@@ -81,26 +65,9 @@ export class WriteOffRecorder {
       ...(words !== undefined && { command: toCommand(`budget ${words}`) }),
     });
   }
-
-  async #save(): Promise<void> {
-    const { register, log } = this.#options;
-    while (this.#unsaved.length > 0) {
-      const writeOffs = this.#unsaved;
-      try {
-        await register.writeOff(writeOffs);
-        const saved = new Set(writeOffs);
-        this.#unsaved = this.#unsaved.filter((each) => !saved.has(each));
-      } catch (error) {
-        log.debug('write-offs are not in the history yet', { error });
-        if (this.#isClosed) break;
-        await pause(RETRY_MS, undefined, { ref: false });
-      }
-    }
-    this.#saving = undefined;
-  }
 }
 
-/** The id depends only on the loss, so two owners that both write it off make one line of the history. */
+/** The id depends only on the loss, so an owner that repeats an interrupted save adds no second line of the history. */
 function toWriteOff(loss: KeyLoss, reason: string, atMs: number): WriteOff {
   const { cause, occasion, bucket, units, periodEndMs, figures } = loss;
   const id = digestOf([occasion, bucket.ruleId, ...bucket.key, String(periodEndMs)]).slice(0, 12);

@@ -6,7 +6,6 @@ import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
 import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { BudgetShares } from '../../core/lease/owner/hourly-use.ts';
-import type { KeyLoss } from '../../core/lease/owner/shard-books.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
@@ -14,12 +13,14 @@ import { OWNER_TUNING } from '../../core/lease/owner/tuning.ts';
 import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
+import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../lib/runtime/clock.ts';
 import { warnOfLaterUse } from '../../lib/runtime/clock-watch.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
+import type { WriteOffRecorder } from '../budgets/write-off-recorder.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
@@ -45,8 +46,7 @@ export type OwnedShardOptions = Ownership & {
   /** The number of buckets in the replica's other shards. */
   bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: OwnerReply): void;
-  /** Called with what was written off of budgets. */
-  onLost(losses: readonly KeyLoss[]): void;
+  readonly writeOffs: WriteOffRecorder;
   /** What `abandon` returned when this replica last lost the shard. */
   readonly unsaved?: FinalState | undefined;
 };
@@ -79,6 +79,8 @@ export class OwnedShard {
   /** Sidecars that died meanwhile. */
   readonly #dead = new Map<string, SidecarDeath | undefined>();
   readonly #flushSoon = onceATurn(() => this.#flush());
+  /** The losses that go into the next write, or into the one that is running. */
+  #losses: readonly BudgetLoss[] = [];
   #policySet: PolicySet | undefined;
   #owner: ShardOwner | undefined;
   #state: ShardState = 'loading';
@@ -91,7 +93,7 @@ export class OwnedShard {
   constructor({ unsaved, ...options }: OwnedShardOptions) {
     this.#options = options;
     this.#unsaved = unsaved;
-    this.#store = new ShardStore(options.store, options);
+    this.#store = new ShardStore(options.store, options, (loss) => options.writeOffs.announce(loss));
     // A draw may be answered after the ownership has ended.
     this.#draws = new ShardDraws(options, (owner) => owner === this.#owner && this.#wake(owner));
     void this.#load();
@@ -234,11 +236,11 @@ export class OwnedShard {
 
   #finalStateOf(owner: ShardOwner): FinalState {
     const nowMs = this.#options.clock.nowMs();
-    return { epoch: this.epoch, use: owner.exactUse(nowMs), heldShares: owner.takeHeldShares(nowMs) };
+    const losses = this.#takeLosses(owner);
+    return { epoch: this.epoch, use: owner.exactUse(nowMs), losses, heldShares: owner.takeHeldShares(nowMs) };
   }
 
   #stop(): void {
-    this.#passOnLost();
     this.#state = 'over';
     this.#owner = undefined;
     this.#draws.abandon();
@@ -291,7 +293,6 @@ export class OwnedShard {
       this.#draws.flush(owner);
       this.#savingHeldShares ??= this.#saveHeldShares(owner);
     }
-    this.#passOnLost();
     clearTimeout(this.#waker);
     const waitMs = Math.max(1, owner.nextWakeMs - clock.nowMs());
     this.#waker = setTimeout(() => this.#wake(owner), waitMs);
@@ -311,9 +312,11 @@ export class OwnedShard {
     }
   }
 
-  #passOnLost(): void {
-    const lost = this.#owner?.takeLosses(this.#options.clock.nowMs()) ?? [];
-    if (lost.length > 0) this.#options.onLost(lost);
+  /** All losses that are not saved yet. */
+  #takeLosses(owner: ShardOwner): readonly BudgetLoss[] {
+    const { writeOffs, clock } = this.#options;
+    this.#losses = [...this.#losses, ...writeOffs.prepare(owner.takeLosses(clock.nowMs()))];
+    return this.#losses;
   }
 
   /** Undefined if no write is due. */
@@ -341,9 +344,10 @@ export class OwnedShard {
   #save(owner: ShardOwner, due: DueUse | undefined): Promise<void> | undefined {
     if (due === undefined) return undefined;
     const { clock, metrics } = this.#options;
-    return this.#store.use
-      .save(due)
+    return this.#store
+      .save(due, this.#takeLosses(owner))
       .then(() => {
+        this.#losses = [];
         metrics.useWrites.at({ outcome: 'saved' }).add(1);
         owner.useSaved(due, clock.nowMs());
       })

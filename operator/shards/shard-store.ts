@@ -1,9 +1,12 @@
 // What passes from one owner of a shard to the next through etcd: its usage, and the shares that sidecars hold.
+// Invariant: a write-off is saved with the usage that counts it. If the owner ends first, the next one finds it again.
 
 import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { HeldShare } from '../../core/lease/owner/held-share.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
-import type { Store } from '../store/store.ts';
+import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
+import { toWriteOffWrite } from '../budgets/budget-register.ts';
+import type { Store, StoreChange } from '../store/store.ts';
 import { HeldSharesTable } from './held-shares-table.ts';
 import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
 
@@ -11,16 +14,20 @@ import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
 export type FinalState = {
   readonly epoch: number;
   readonly use: DueUse | undefined;
+  readonly losses: readonly BudgetLoss[];
   readonly heldShares: readonly HeldShare[];
 };
 
 /** The two tables of one ownership. Every method rejects with their Problems. */
 export class ShardStore {
-  readonly use: UseTable;
   readonly heldShares: HeldSharesTable;
+  readonly #use: UseTable;
+  readonly #onListed: (loss: BudgetLoss) => void;
 
-  constructor(store: Store, ownership: Ownership) {
-    this.use = new UseTable(store, ownership);
+  /** `onListed` is called for each loss once it is in the history. */
+  constructor(store: Store, ownership: Ownership, onListed: (loss: BudgetLoss) => void) {
+    this.#onListed = onListed;
+    this.#use = new UseTable(store, ownership);
     this.heldShares = new HeldSharesTable(store, ownership);
   }
 
@@ -32,20 +39,40 @@ export class ShardStore {
     unsaved: FinalState | undefined,
     wallMs: number,
   ): Promise<SavedShard & Pick<OwnerStart, 'heldShares' | 'isFinal'>> {
-    let [use, { shares, epoch, isFinal }] = await Promise.all([this.use.load(wallMs), this.heldShares.load()]);
-    if (unsaved?.use !== undefined && unsaved.epoch === epoch) {
-      isFinal = await this.use.saveLast(unsaved.use);
-      use = await this.use.load(wallMs);
+    let [use, { shares, epoch, isFinal }] = await Promise.all([
+      this.#use.load(wallMs),
+      this.heldShares.load(),
+    ]);
+    if (unsaved !== undefined && unsaved.epoch === epoch) {
+      isFinal = await this.#saveExactly(unsaved);
+      use = await this.#use.load(wallMs);
       shares = unsaved.heldShares;
     }
     await this.heldShares.begin(shares);
     return { ...use, heldShares: shares, isFinal };
   }
 
-  /** Saves the state for the next owner. `handover` is the usage of buckets that are not otherwise saved. */
-  async end({ use, heldShares }: FinalState, handover: readonly UseRecord[] | undefined): Promise<void> {
-    const isFinal = use !== undefined && (await this.use.saveLast(use));
-    if (handover !== undefined) await this.use.handOver(handover);
-    await this.heldShares.end(heldShares, isFinal);
+  /** Saves the usage that is due, one call at a time. */
+  async save(due: DueUse, losses: readonly BudgetLoss[]): Promise<void> {
+    await this.#use.save(due, toWrites(losses));
+    for (const loss of losses) this.#onListed(loss);
   }
+
+  /** Saves the state for the next owner. `handover` is the usage of buckets that are not otherwise saved. */
+  async end(state: FinalState, handover: readonly UseRecord[] | undefined): Promise<void> {
+    const isFinal = await this.#saveExactly(state);
+    if (handover !== undefined) await this.#use.handOver(handover);
+    await this.heldShares.end(state.heldShares, isFinal);
+  }
+
+  /** Resolves to false if there are too many buckets to save them all. */
+  async #saveExactly({ use, losses }: FinalState): Promise<boolean> {
+    const isComplete = use !== undefined && (await this.#use.saveLast(use, toWrites(losses)));
+    for (const loss of losses) this.#onListed(loss);
+    return isComplete;
+  }
+}
+
+function toWrites(losses: readonly BudgetLoss[]): StoreChange[] {
+  return losses.flatMap(({ writeOffs }) => writeOffs.map(toWriteOffWrite));
 }

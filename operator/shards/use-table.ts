@@ -78,7 +78,10 @@ export class UseTable {
    * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
    * keep the usage that was saved ahead, and it resolves to false. Rejects as `save`.
    */
-  async saveLast({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<boolean> {
+  async saveLast(
+    { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
+    others: readonly StoreChange[] = [],
+  ): Promise<boolean> {
     const keys = new Map<string, number>();
     for (const { ruleId } of [...records, ...forgotten]) keys.set(ruleId, (keys.get(ruleId) ?? 0) + 1);
     const keysOf = ({ ruleId }: BucketName): number => keys.get(ruleId) ?? 0;
@@ -86,7 +89,7 @@ export class UseTable {
     const all = [...records, ...forgotten].sort((a, b) => keysOf(a) - keysOf(b));
     const first = new Set(all.slice(0, MAX_LAST_CHANGES));
     const isFirst = (name: BucketName): boolean => first.has(name);
-    await this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) });
+    await this.save({ forgotten: forgotten.filter(isFirst), records: records.filter(isFirst) }, others);
     return all.length <= MAX_LAST_CHANGES;
   }
 
@@ -102,10 +105,14 @@ export class UseTable {
 
   /**
    * Saves the usage that is due, one call at a time. Rejects with CONFLICT if another replica owns the shard, or with
-   * the Problems of the store. A partial save never understates the usage.
+   * the Problems of the store. A partial save never understates the usage. `others` go first, in the same
+   * step as far as it has room.
    */
-  save({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
-    const changes = new Map<string, StoreChange>();
+  save(
+    { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
+    others: readonly StoreChange[] = [],
+  ): Promise<void> {
+    const changes = new Map(others.map((change) => [change.key, change]));
     for (const name of forgotten) {
       const key = this.#keyOf(name);
       changes.set(key, { kind: 'delete', key });

@@ -20,12 +20,17 @@ it('keeps the usage and the write-offs of 0.3, and writes off the share of a sid
   onTestFinished(() => void vi.useRealTimers());
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const { policies = [], data = [] } = Object.groupBy(ETCD, ([key]) => (key.includes('/registry/') ? 'policies' : 'data'));
-  world.keys.write([], data.map(([key, value]) => ({ kind: 'put', key, value })));
-  const replica = await world.start(policies[0]?.[1] ?? '');
+  const isPolicy = (key: string): boolean => key.includes('/registry/');
+  world.keys.write(
+    [],
+    ETCD.flatMap(([key, value]) => (isPolicy(key) ? [] : { kind: 'put', key, value })),
+  );
+  const replica = await world.start(ETCD.find(([key]) => isPolicy(key))?.[1] ?? '');
   const url = `http://127.0.0.1:${replica.healthPort}`;
   const remaining = async () =>
-    Object.fromEntries((await replica.shares()).limits.map(({ key, remaining }) => [key['tag:project'], remaining]));
+    Object.fromEntries(
+      (await replica.shares()).limits.map(({ key, remaining }) => [key['tag:project'], remaining]),
+    );
   const stored = { 'trip-a': 78, 'trip-b': 88, 'trip-c': 78 };
   expect(await until(remaining, (left) => 'trip-a' in left)).toMatchObject(stored);
 

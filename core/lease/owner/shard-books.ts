@@ -19,7 +19,7 @@ import type { HeldShare } from './held-share.ts';
 import { Reconciliation, type Remainder } from './reconciliation.ts';
 import type { OwnerStart, Takeover } from './takeover.ts';
 
-/** Units that count as spent as a precaution. Two owners that write off the same units give the same `occasion`. */
+/** Units that count as spent as a precaution. The `occasion` identifies the loss among those of its key. */
 export type Loss = Remainder & { readonly occasion: string };
 
 /** A loss of one key, and the status of its budget afterwards. */

@@ -229,10 +229,9 @@ export class ShardOwner {
     if (lost.length < inherited.length) this.#books.postpone(nowMs);
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
-    if (session === undefined) return;
     this.#sessions.delete(sidecar);
-    this.#pending.delete(session);
-    for (const open of session.requests.open.values()) {
+    if (session !== undefined) this.#pending.delete(session);
+    for (const open of session?.requests.open.values() ?? []) {
       this.#grants.writeOff(open, sidecar);
       this.#handler.close(open, undefined, nowMs);
     }
@@ -247,7 +246,7 @@ export class ShardOwner {
     if (this.#books.reconcile(nowMs)) this.#decideAndReply(nowMs);
   }
 
-  /** Takes what was written off of budgets. Each loss is returned once. */
+  /** Takes what was written off of budgets, each loss once. Save them with the use that is due. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
     return this.#books.takeLosses(nowMs);
   }

@@ -110,7 +110,7 @@ export class HubWorld {
     this.killHub();
     if (backup !== undefined) {
       this.#disk = new Disk();
-      this.#disk.save({ forgotten: [], records: backup, slots: [] });
+      this.#disk.save({ forgotten: [], records: backup, slots: [], version: 0 });
       this.#awaited = undefined;
     }
     const { nowMs, names } = this;

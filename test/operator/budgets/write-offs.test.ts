@@ -1,9 +1,9 @@
 // How shares that were lost with a sidecar become lines of the history, events and notices.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { toGiveBacks } from '../../../cli/budgets/budget-words.ts';
 import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
-import { toGiveBackWords, type WriteOff } from '../../../core/budgets/write-off.ts';
+import { toGiveBackWords } from '../../../core/budgets/write-off.ts';
 import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../../core/notices/write-off-notices.ts';
 import { createInstruments } from '../../../lib/runtime/instruments.ts';
@@ -13,7 +13,10 @@ import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
 import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';
 import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
+import { claimKey } from '../../../operator/membership/cluster-layout.ts';
 import { CONTROL_METRICS } from '../../../operator/metrics.ts';
+import { ShardStore } from '../../../operator/shards/shard-store.ts';
+import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
@@ -38,27 +41,17 @@ function lostShare(unitAndPer: string, value: string, more: Partial<KeyLoss> = {
   };
 }
 
-function record(shares: readonly KeyLoss[], failures = 0) {
-  const store = createMemoryStore(clock, new MemoryKeys());
-  onTestFinished(() => store.close());
-  const register = new BudgetRegister(store, clock);
-  let attempts = 0;
-  const writeOff = (writeOffs: readonly WriteOff[]): Promise<void> =>
-    attempts++ < failures
-      ? Promise.reject(new Problem('UNAVAILABLE', 'no etcd'))
-      : register.writeOff(writeOffs);
-  const losses: BudgetLoss[] = [];
+function record(shares: readonly KeyLoss[]) {
   const recorder = new WriteOffRecorder({
-    register: { writeOff },
     clock,
     log: SILENT,
     metrics,
     toCommand,
     nameOf: (instance) => `team/pod-${instance}`,
-    onLoss: (loss) => losses.push(loss),
+    onLoss: () => undefined,
   });
-  recorder.record(shares);
-  return { recorder, register, losses, writeOffs: losses.flatMap((loss) => loss.writeOffs) };
+  const losses = recorder.prepare(shares);
+  return { losses, writeOffs: losses.flatMap((loss) => loss.writeOffs) };
 }
 
 function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
@@ -72,28 +65,28 @@ function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
   return events;
 }
 
-it('a write-off enters the history once the store answers, and only once', async () => {
+it('a write-off is saved in one write with the usage that counts it, and announced only then', async () => {
+  const keys = new MemoryKeys();
+  const store = createMemoryStore(clock, keys);
+  const claim = keys.write([], [{ kind: 'put', key: claimKey(0), value: '' }]);
+  let isDown = true;
+  const write: Store['write'] = (...given) =>
+    isDown ? Promise.reject(new Problem('UNAVAILABLE', 'no etcd')) : store.write(...given);
+  const listed: BudgetLoss[] = [];
+  const ownership = { shard: 0, epoch: claim.kind === 'written' ? claim.revision : 0 };
+  const shard = new ShardStore({ ...store, write }, ownership, (loss) => listed.push(loss));
   const share = lostShare('USD/agent', 'coder');
-  const { recorder, register, writeOffs } = record([share], 1);
-  recorder.record([share]);
-  await vi.waitFor(async () => expect(await register.history()).toEqual(writeOffs), 30_000);
-});
-
-it('only the newest 10,000 write-offs wait for the store', async () => {
-  const shares = Array.from({ length: 10_001 }, (_, place) => lostShare('USD/user', `user-${place}`));
-  const saved: WriteOff[] = [];
-  const recorder = new WriteOffRecorder({
-    register: { writeOff: async (writeOffs) => void saved.push(...writeOffs) },
-    clock,
-    log: SILENT,
-    metrics,
-    toCommand,
-    nameOf: String,
-    onLoss: () => undefined,
-  });
-  recorder.record(shares);
-  await recorder.close();
-  expect([saved.length, saved[0]?.act.bucket.key.at(-1)]).toEqual([10_000, 'user-1']);
+  const { losses, writeOffs } = record([share]);
+  const use = { ...share.bucket, used: 2e6, wallMs: 0, mostAllowed: 9e6, periodEndMs: PERIOD_END_MS };
+  const due = { forgotten: [], records: [use], slots: [0], version: 1 };
+  await expect(shard.save(due, losses)).rejects.toThrow('no etcd');
+  expect(listed).toEqual([]);
+  isDown = false;
+  await shard.save(due, losses);
+  expect(listed).toEqual(losses);
+  expect(await new BudgetRegister(store, clock).history()).toEqual(writeOffs);
+  const written = keys.read(KEY_PREFIX).entries.filter(({ key }) => key !== claimKey(0));
+  expect(new Set(written.map(({ modRevision }) => modRevision)).size).toBe(1);
 });
 
 it('no person can send a write-off as an action', () => {
