@@ -165,10 +165,7 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
     : [
         ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
         // Below the table, where no command is wrapped.
-        ...Array.from(
-          commands,
-          ([id, command]) => `To give back ${id}, if no call has spent it: ${command}`,
-        ),
+        ...Array.from(commands, ([id, command]) => `To give back ${id}, if no call has spent it: ${command}`),
       ];
   if (records.length === 0) terminal.err('no budget has been changed\n');
   else terminal.out(`${lines.join('\n')}\n`);

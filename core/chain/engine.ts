@@ -329,17 +329,20 @@ export class Engine {
     const row = reservations.find(reservation);
     if (row === NO_ROW) return 0;
     const slot = reservations.chainOf(row).slots[at] as number;
-    const isCharged = this.#buckets.isBudget(slot) && isOfPeriod(this.#buckets, slot, reservations.markOf(row));
+    const isCharged =
+      this.#buckets.isBudget(slot) && isOfPeriod(this.#buckets, slot, reservations.markOf(row));
     return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
   }
 
-  /** What all open reservations have charged a bucket, with their top-ups. */
-  reservedOf(slot: Slot): number {
+  /** What the open reservations since `sinceMs` have charged a bucket, with their top-ups. */
+  reservedOf(slot: Slot, sinceMs: number): number {
     const reservations = this.#reservations;
     let units = 0;
     if (!this.#buckets.isOpen(slot)) return units;
     reservations.forEachAt(slot, (row, at) => {
-      units += Math.max(0, reservations.chargedAt(row, at)) + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+      if (reservations.startedAtMs(row) < sinceMs) return;
+      units +=
+        Math.max(0, reservations.chargedAt(row, at)) + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
     });
     return units;
   }

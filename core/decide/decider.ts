@@ -94,7 +94,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.idle = new IdleBudgets(this.#buckets, this.durable, isInUse);
     this.#keys = new KeyTable(this.#buckets, bounds, this.#createSlotUse(), past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
-    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.standings, reservedOf: (slot: number) => this.#engine.reservedOf(slot) };
+    const tables = {
+      buckets: this.#buckets,
+      keys: this.#keys,
+      standings: this.standings,
+      reservedOf: (slot: number, sinceMs: number) => this.#engine.reservedOf(slot, sinceMs),
+    };
     this.shared = Shared && new Shared(tables);
     this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
     this.budgets = new BudgetEditor({

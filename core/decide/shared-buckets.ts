@@ -12,8 +12,8 @@ export type LimitTables = {
   readonly buckets: BucketTable;
   readonly keys: KeyTable;
   readonly standings: Standings;
-  /** The units of a bucket that open calls have reserved. */
-  reservedOf(slot: Slot): number;
+  /** The units of a bucket that open calls have reserved since `sinceMs`. */
+  reservedOf(slot: Slot, sinceMs: number): number;
 };
 
 /** Keeps the units that this process may spend of shared buckets. Time is whole monotonic milliseconds. */

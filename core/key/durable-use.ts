@@ -10,7 +10,7 @@ import { isStale, resumeUsage, usedSince, useElsewhere, useOf } from '../bucket/
 import { extrasOf, restartBudget, wasSetBack } from '../bucket/budget-rows.ts';
 import { shapeOf } from '../bucket/lease-rows.ts';
 import type { SavedUse } from '../bucket/saved-use.ts';
-import { RecentUse } from './recent-use.ts';
+import { RecentUsage } from './recent-usage.ts';
 import type { SavedBooks } from './saved-books.ts';
 
 /** Names a bucket of a rule: a key's own bucket, an overflow bucket, or the last resort when those have run out too. */
@@ -74,6 +74,8 @@ type TrackedBucket = {
   held: number | undefined;
   /** The version at the last `rewrite`, until a later write has succeeded. */
   rewriteAt?: number | undefined;
+  /** The lowest record of the writes since the last one that succeeded. Any of them may have replaced `saved`. */
+  lowestSent?: SavedUse | undefined;
 };
 
 /** Reads what is saved of a budget now; undefined if reading fails. */
@@ -115,7 +117,7 @@ export class DurableUse {
   /** Set while this process has the lock on the shared storage. */
   #locked: { readonly find: FindUse; readonly nowMs: number } | undefined;
   #forgotten: BucketName[] = [];
-  readonly #recent = new RecentUse();
+  readonly #recent = new RecentUsage();
   #version = 0;
   #savedVersion = 0;
 
@@ -296,14 +298,25 @@ export class DurableUse {
       .filter(({ used }) => used > 0);
   }
 
+  /** Call this when a write starts, unless it is synchronous. It may lower the saved use at any time from now on. */
+  writing({ records, slots }: DueUse): void {
+    slots.forEach((slot, at) => {
+      const [tracked, record] = [this.#tracked.get(slot), records[at] as UseRecord];
+      if (tracked !== undefined && record.used <= (tracked.lowestSent ?? record).used)
+        tracked.lowestSent = record;
+    });
+  }
+
   /** Records that this use was saved. */
   written({ forgotten, records, slots, version }: DueUse): void {
     this.#savedVersion = version;
     this.#forgotten = this.#forgotten.slice(forgotten.length);
     slots.forEach((slot, at) => {
       const tracked = this.#tracked.get(slot);
-      // The bucket stays touched: it may have been charged since, so `due` checks it again.
       if (tracked === undefined) return;
+      // It may have been charged or refunded since, so `due` checks it again.
+      this.#touched.add(slot);
+      tracked.lowestSent = undefined;
       tracked.saved = records[at];
       tracked.held = records[at]?.held;
       if ((tracked.rewriteAt ?? version) < version) tracked.rewriteAt = undefined;
@@ -336,7 +349,7 @@ export class DurableUse {
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot) || this.hasUnsavedChunks(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
-    const { saved, held, rewriteAt } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    const { saved, held, rewriteAt, lowestSent } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
     if (saved !== undefined && rewriteAt !== undefined) return true;
     if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
       return true;
@@ -345,6 +358,7 @@ export class DurableUse {
       return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
     }
     if (saved === undefined || isStale(this.#buckets, slot, saved, nowMs)) return used > 0;
+    if (lowestSent !== undefined && used > usedSince(this.#buckets, slot, lowestSent, nowMs)) return true;
     const savedNow = usedSince(this.#buckets, slot, saved, nowMs);
     return used > savedNow || savedNow - used > this.#mostAhead(slot);
   }

@@ -91,10 +91,10 @@ function readAnswer(answer: AskAnswer): ReserveReply {
     ...given,
     kind: 'granted',
     asOf: readWhole('answers.as_of', asOf),
-    limits: limits.map(({ rule, remaining, charged }) => ({
+    limits: limits.map(({ rule, remaining, charged, periodEndMs }) => ({
       rule,
       remaining,
-      ...(charged !== undefined && { charged: readAmount('answers.limits.charged', charged) }),
+      ...(charged !== undefined && { charged: readAmount('answers.limits.charged', charged), periodEndMs }),
     })),
     ...(outputCap !== undefined && { outputCap: readAmount('answers.output_cap', outputCap) }),
     ...(shadow !== undefined && { shadow: readDenial(shadow) }),

@@ -28,7 +28,7 @@ import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, type BackupEntry, isTransient } from './backup.ts';
-import { toRestoredUse } from './restored-use.ts';
+import { toRestoredUsage } from './restored-usage.ts';
 
 export type RestoreOptions = {
   readonly store: Store;
@@ -87,7 +87,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     // This also deletes what an owner handed over, which is outdated.
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
-    const records = rules.flatMap((rule) => toRestoredUse(rule, saved, spentPercent, wallMs));
+    const records = rules.flatMap((rule) => toRestoredUsage(rule, saved, spentPercent, wallMs));
     // A chunk may have been spent or returned since. Without its record, the hub counts all of it as spent.
     await table.save({ forgotten: saved.filter(({ chunk }) => chunk !== undefined), records });
     budgetKeys += records.length;

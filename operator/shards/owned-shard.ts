@@ -255,7 +255,7 @@ export class OwnedShard {
     while (this.#state === 'loading') {
       try {
         const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
-        // Not beside the reads: if one of them failed, these writes could overlap with those of the retry.
+        // Not concurrently with the reads: if one of them failed, these writes could overlap with those of the retry.
         const use = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
         warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
         const start = { shard, epoch, expected, ...use, ...role, ...settings };

@@ -112,7 +112,14 @@ export class OwnedShards implements LimitsSource {
     };
     const unsaved = this.#unsaved.get(shard);
     this.#unsaved.delete(shard);
-    const owned = new OwnedShard({ ...this.#options, shard, epoch, supportsShares, bucketsElsewhere, unsaved });
+    const owned = new OwnedShard({
+      ...this.#options,
+      shard,
+      epoch,
+      supportsShares,
+      bucketsElsewhere,
+      unsaved,
+    });
     this.#shards.set(shard, owned);
     this.#applyTo(owned, shard);
   }
@@ -137,7 +144,10 @@ export class OwnedShards implements LimitsSource {
     if (state === undefined) return;
     this.#unsaved.set(shard, state);
     const { epoch } = state;
-    setTimeout(() => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard), UNSAVED_MS).unref();
+    setTimeout(
+      () => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard),
+      UNSAVED_MS,
+    ).unref();
   }
 
   /** Passes a report to its shard. False if this replica does not own the shard. */

@@ -138,7 +138,9 @@ export class SidecarRegister {
   /** NAMESPACE/NAME of a sidecar, or its instance id if it is unknown. */
   nameOf(instance: string): string {
     const registration = this.#registrations.get(instance);
-    return registration === undefined ? (this.#removed.get(instance) ?? instance) : nameOf(registration.sidecar);
+    return registration === undefined
+      ? (this.#removed.get(instance) ?? instance)
+      : nameOf(registration.sidecar);
   }
 
   /** True if a sidecar with another name has this instance id. */

@@ -34,8 +34,8 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { heldOf, toMark } from './outstanding.ts';
 import { Overlap } from './overlap.ts';
+import { toMark, unsettledOf } from './share-mark.ts';
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
@@ -247,7 +247,7 @@ export class BucketShares implements BucketStatus {
     const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
     if (this.#limit.isBudget) {
       const { books } = this.limitShares.owner;
-      const units = heldOf(account) - returned;
+      const units = unsettledOf(account) - returned;
       if (mayResume) books.awaitRestart(this.free.slot, toMark(account, 0), nowMs);
       else books.writeOff(this.free.slot, { cause: 'sidecar-lost', holder: id, occasion, units });
     }
@@ -380,7 +380,8 @@ export class BucketShares implements BucketStatus {
     this.granter.countUse(id, spent, nowMs);
     const used = spentOf(report) - report.refunded - (spentOf(before) - before.refunded);
     account.hourlyUse?.add(used, nowMs);
-    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUse(this.free.slot, used);
+    const settled = used - (report.open ?? 0) + (before.open ?? 0);
+    if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUse(this.free.slot, settled);
     this.granter.returned(id, returned, nowMs);
     account.report = report;
     account.frozen = 0;

@@ -154,7 +154,8 @@ export class ChunkLedger {
       return { answer: { ...nothing, refusal: 'period' } };
     }
     const known = accountIn(this.#accountsAt(slot), cluster);
-    if (known !== undefined && known.holder !== holder) this.#writeOff(slot, known, this.#heldIn(slot, known));
+    if (known !== undefined && known.holder !== holder)
+      this.#writeOff(slot, known, this.#heldIn(slot, known));
     const merged = merge(inPeriodOf(report, known), report, cluster);
     this.#put(slot, merged);
     return this.#lease(slot, merged, report, nowMs);
@@ -163,14 +164,20 @@ export class ChunkLedger {
   /** The chunk of a cluster that is no longer listed counts as spent. */
   #writeOffRemoved(slot: Slot): void {
     for (const account of this.#accountsAt(slot)) {
-      if (this.#clusters.has(account.cluster) || !this.#isRunning(slot, account) || heldOf(account) === 0) continue;
+      if (this.#clusters.has(account.cluster) || !this.#isRunning(slot, account) || heldOf(account) === 0)
+        continue;
       this.#writeOff(slot, account, heldOf(account));
       this.#put(slot, { ...account, spent: account.leasedTotal - account.returned });
     }
   }
 
   #writeOff(slot: Slot, { cluster, holder }: ChunkAccount, units: number): void {
-    this.#books.writeOff(slot, { cause: 'cluster-lost', holder: cluster, occasion: `${cluster} ${holder}`, units });
+    this.#books.writeOff(slot, {
+      cause: 'cluster-lost',
+      holder: cluster,
+      occasion: `${cluster} ${holder}`,
+      units,
+    });
   }
 
   #dropEnded(slot: Slot, cluster: string): void {

@@ -2,13 +2,12 @@
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Decider } from '../../decide/decider.ts';
-import type { ShareMark } from '../../key/saved-books.ts';
-import { settledOf } from '../protocol/share-messages.ts';
 import type { BucketShares } from './bucket-shares.ts';
 import type { ShareAccount } from './lease-granter.ts';
 import type { OwnerSession } from './owner-session.ts';
 import { budgetChargesOf } from './reserve-requests.ts';
 import type { Outstanding } from './shard-books.ts';
+import { toMark, unsettledOf } from './share-mark.ts';
 
 /** The parts of an owner that hold units. */
 type Accounts = {
@@ -28,7 +27,7 @@ export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding
     const shares = accounts.shares.buckets.get(slot)?.accounts ?? new Map<string, ShareAccount>();
     let units = 0;
     for (const reserved of grants.values()) units += reserved;
-    for (const account of shares.values()) units += heldOf(account);
+    for (const account of shares.values()) units += unsettledOf(account);
     return {
       units,
       marks: Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
@@ -36,16 +35,6 @@ export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding
       isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
     };
   };
-}
-
-/** The mark of a share whose sidecar also has `granted` units in open reserve requests. */
-export function toMark(account: ShareAccount, granted: number): ShareMark {
-  return [account.id, account.report.bucket, settledOf(account.report), heldOf(account) + granted];
-}
-
-/** The units that a share holds, or that its running calls may refund. */
-export function heldOf({ leased, report }: ShareAccount): number {
-  return leased + (report.open ?? 0);
 }
 
 /** The units of open grants, by budget and sidecar. */

@@ -34,7 +34,10 @@ export class Reconciliation {
   /** What the units that belong to no sidecar are written off for. */
   readonly #cause: WriteOffCause;
   #units: number;
-  /** True while all that no sidecar confirms is certainly unspent. */
+  /**
+   * True while all that no sidecar confirms is certainly unspent. That needs a complete record that is final: its owner
+   * could account for every unit, and no other has served since.
+   */
   #isExact: boolean;
   /** What shares without a mark have used. They may have been counted before, so they never cause a charge. */
   #claimed = 0;
@@ -72,18 +75,18 @@ export class Reconciliation {
   /** Applies the first report of a share. Returns the units that it accounts for and that were never charged. */
   confirm(sidecar: string, report: ShareReport): number {
     const [, , settledBefore = 0] = this.#marks.get(sidecar) ?? [];
-    const used = settledOf(report) + (report.open ?? 0);
+    const open = report.open ?? 0;
     if (this.hasMark(sidecar, report)) {
       this.#marks.delete(sidecar);
       // A closed share does not count the granted calls that still run.
       if (report.isOver) this.#isExact = false;
-      return this.#deduct(report.level + used - settledBefore);
+      return this.#deduct(report.level + open + settledOf(report) - settledBefore);
     }
     // An earlier owner may have closed this share, and its acknowledgement was lost.
     if (report.isOver) return 0;
-    this.#claimed += Math.max(0, this.#hasAllMarks ? used : report.spentUnknown);
+    this.#claimed += Math.max(0, this.#hasAllMarks ? settledOf(report) : report.spentUnknown);
     this.#resumed += Math.max(0, report.level);
-    return this.#deduct(Math.max(0, report.level));
+    return this.#deduct(Math.max(0, report.level) + open);
   }
 
   /** Adds the share of a sidecar whose next process may resume it. */

@@ -49,11 +49,9 @@ export class ReserveGrants {
     open.isWithheld = true;
     const limits = this.#decider.standings.ofChain(chain, nowMs).map(({ rule, remaining }, at) => {
       if (rule.shape.calendar === undefined) return { rule: rule.id, remaining };
-      return {
-        rule: rule.id,
-        remaining,
-        charged: this.#decider.reservations.budgetChargeAt(reservation, at),
-      };
+      const charged = this.#decider.reservations.budgetChargeAt(reservation, at);
+      const periodEndMs = this.#decider.ownerBuckets.tables.buckets.periodEndMs(chain.slots[at] as number);
+      return { rule: rule.id, remaining, charged, periodEndMs };
     });
     const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
     open.state = {
@@ -129,6 +127,7 @@ export class ReserveGrants {
   takeDueUse(): DueUse | undefined {
     if (this.#isSaving || this.#due === undefined) return undefined;
     this.#isSaving = true;
+    this.#decider.durable?.writing(this.#due);
     return this.#due;
   }
 

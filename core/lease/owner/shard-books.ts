@@ -85,7 +85,7 @@ export class ShardBooks {
       this.#unopened.delete(ruleId);
       for (const record of records) this.#openRecord(record, nowMs);
     }
-    this.writeOffShares([], nowMs);
+    this.#writeOffLostShares(nowMs);
   }
 
   /** The units of a budget that are charged, and that no sidecar has confirmed yet. */
@@ -97,19 +97,20 @@ export class ShardBooks {
   confirm(slot: Slot, sidecar: string, report: ShareReport, nowMs: number): number {
     const { buckets } = this.#tables;
     const reconciliation = this.#reconciliationOf(slot);
-    const held = Math.max(0, report.level);
+    const [held, open] = [Math.max(0, report.level), report.open ?? 0];
     // A share that never had an answer has no period.
     const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(slot);
     if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true) return held + report.spentUnknown;
-    // The hub has charged all that a restored cluster had drawn.
-    if (reconciliation === undefined) return this.#unbooked.has(slot) || buckets.drawn.has(slot) ? 0 : held;
+    if (this.#unbooked.has(slot) && reconciliation === undefined) return 0;
+    // The hub has charged all that a restored cluster had drawn. Open calls are charged anyway, since they may refund.
+    if (reconciliation === undefined) return (buckets.drawn.has(slot) ? 0 : held) + open;
     // The refund of a call of the previous period must not enlarge this one.
     if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, slot, nowMs))
       reconciliation.doubt();
     const uncovered = reconciliation.confirm(sidecar, report);
     this.#show(slot);
-    // A restore may have exhausted the budget for calls like these. They must not also put it into debt.
-    return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held);
+    // Finished calls put no budget into debt here: after a restore, its percentage may have counted them already.
+    return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held + open);
   }
 
   /** Keeps the share of a sidecar that has died unconfirmed, so that its next process can resume it. */
@@ -135,7 +136,10 @@ export class ShardBooks {
   /** Writes off the shares that a sidecar had from an earlier owner. It died without reporting to this one. */
   writeOffShares(shares: readonly HeldShare[], nowMs: number): void {
     this.#lostShares.push(...shares);
-    if (this.#decider.policySet === undefined) return;
+    if (this.#decider.policySet !== undefined) this.#writeOffLostShares(nowMs);
+  }
+
+  #writeOffLostShares(nowMs: number): void {
     for (const { sidecar, bucket, periodEndMs, units: held } of this.#lostShares.splice(0)) {
       const slot = this.#decider.budgets.find(bucket, nowMs);
       // A share costs nothing once its period is over.
@@ -226,7 +230,7 @@ export class ShardBooks {
     return reconciliation;
   }
 
-  /** Drops a reconciliation whose period is over, or whose bucket was evicted. */
+  /** The bucket's reconciliation. One whose period is over, or whose bucket was evicted, is dropped here. */
   #reconciliationOf(slot: Slot): Reconciliation | undefined {
     const open = this.#open.get(slot);
     if (open === undefined) return undefined;

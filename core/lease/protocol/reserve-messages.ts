@@ -121,11 +121,12 @@ export type SidecarReport = ShareReports & {
   readonly leaving: boolean;
 };
 
-/** Units left under a limit: an estimate for views and response headers. `charged`: what a grant took from a budget. */
+/** Units left under a limit: an estimate for views and response headers. A grant names its charge to a budget, and the period. */
 export type RemainingUnits = {
   readonly rule: string;
   readonly remaining: number;
   readonly charged?: number;
+  readonly periodEndMs?: number;
 };
 
 /** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */

@@ -2,7 +2,8 @@
 // See core/lease/owner/reconciliation.ts. Invariants:
 // - A call is counted only in reports that also carry its end, or in those after the owner has acknowledged that.
 //   Otherwise an owner could save the call as both settled and open, and its successor would return the reservation.
-// - A call that still runs when the owner changes is counted as reserved. What it does not use is refunded once.
+// - A call that continues with a new owner is inherited: it is counted with all that it has reserved or used so far.
+//   Its end charges that owner what exceeds the estimate, and the share refunds the rest of the difference.
 
 import { toAmount } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
@@ -13,62 +14,83 @@ import type { Share } from './share.ts';
 export type BudgetCharge = {
   readonly rule: LimitRule;
   readonly reserved: number;
+  readonly periodEndMs: number;
   findShare(nowMs: number): Share | undefined;
 };
 
 type Entry = BudgetCharge & {
+  /** Looked up when the call is first counted. */
   share?: Share | undefined;
-  /** The part of the reservation that is counted. Set once, when the call is first counted. */
-  base?: number;
   counted: number;
+  /** The reservation, or what the call has used so far if that is more. */
+  held: number;
 };
 
 /** What a call used in total; undefined means as reserved. */
-export type FinalUse = { readonly used: CostVector | undefined };
+export type CallEnd = { readonly used: CostVector | undefined };
 
 export class GrantTally {
   readonly #entries: readonly Entry[];
-  /** True while the call runs on the reservation of an earlier owner. */
-  #isInherited = false;
+  readonly #sinceMs: number;
+  /** `ended`: the present owner has been sent the end. */
+  #state: 'granted' | 'inherited' | 'ended' = 'granted';
 
-  constructor(charges: readonly BudgetCharge[]) {
-    this.#entries = charges.map((charge) => ({ ...charge, counted: 0 }));
+  /** The call began at `sinceMs`. */
+  constructor(charges: readonly BudgetCharge[], sinceMs: number) {
+    this.#entries = charges.map((charge) => ({ ...charge, counted: 0, held: charge.reserved }));
+    this.#sinceMs = sinceMs;
   }
 
-  /** Call this each time that the call's end goes into a report, before the shares do. */
-  sendEnd({ used }: FinalUse, nowMs: number): void {
+  topUp(usedSoFar: CostVector): void {
+    for (const entry of this.#entries) entry.held = Math.max(entry.held, unitsIn(usedSoFar, entry, 0));
+  }
+
+  /**
+   * Call this each time that the call's end goes into a report, before the shares do. `charged` is what that end makes
+   * the owner charge an inherited call.
+   */
+  sendEnd({ used }: CallEnd, charged: CostVector | undefined, nowMs: number): void {
+    this.#findShares(nowMs);
     for (const entry of this.#entries) {
-      const units = usedOf(entry, used);
-      this.#count(entry, Math.min(units, entry.reserved), Math.max(0, units - entry.reserved), nowMs);
+      const units = unitsIn(used, entry, entry.held);
+      if (this.#state === 'inherited') {
+        const more = unitsIn(charged, entry, 0);
+        const unused = Math.max(0, entry.counted + more - units);
+        entry.share?.countGranted(more, -entry.counted);
+        entry.share?.passRefund(unused, this.#sinceMs);
+        entry.counted += more - unused;
+      } else this.#count(entry, this.#state === 'granted' ? units : entry.counted, 0);
+    }
+    this.#state = 'ended';
+  }
+
+  /** Call this when the owner changes. `continues`: the new owner is told of the call, and will get its end. */
+  changeOwner(end: CallEnd | undefined, continues: boolean, nowMs: number): void {
+    if (end !== undefined) this.sendEnd(end, undefined, nowMs);
+    if (!continues) return;
+    this.#findShares(nowMs);
+    for (const entry of this.#entries) {
+      const units = end === undefined ? entry.held : unitsIn(end.used, entry, entry.held);
+      this.#count(entry, units, units - (this.#state === 'inherited' ? entry.counted : 0));
+    }
+    this.#state = 'inherited';
+  }
+
+  /** A call of an earlier period is not charged to the one that the share reports on. */
+  #findShares(nowMs: number): void {
+    if (this.#state !== 'granted') return;
+    for (const entry of this.#entries) {
+      const share = entry.findShare(nowMs);
+      entry.share = share !== undefined && share.periodEndMs <= entry.periodEndMs ? share : undefined;
     }
   }
 
-  /** Call this when the owner changes. What the call uses beyond its reservation is sent to the new one again. */
-  changeOwner(over: FinalUse | undefined, nowMs: number): void {
-    const becomesInherited = over === undefined && !this.#isInherited;
-    this.#isInherited ||= becomesInherited;
-    for (const entry of this.#entries) {
-      this.#count(entry, Math.min(usedOf(entry, over?.used), entry.reserved), 0, nowMs);
-      if (becomesInherited && entry.share !== undefined) entry.share.totals.inherited += entry.reserved;
-    }
-  }
-
-  /** Call this when the call, which began at `sinceMs`, has ended. */
-  end({ used }: FinalUse, sinceMs: number): void {
-    if (!this.#isInherited) return;
-    this.#isInherited = false;
-    for (const entry of this.#entries)
-      entry.share?.endInherited(entry.reserved, Math.max(0, entry.reserved - usedOf(entry, used)), sinceMs);
-  }
-
-  #count(entry: Entry, base: number, overrun: number, nowMs: number): void {
-    if (entry.base === undefined) entry.share = entry.findShare(nowMs);
-    entry.base ??= base;
-    entry.share?.countGranted(entry.base + overrun - entry.counted);
-    entry.counted = entry.base + overrun;
+  #count(entry: Entry, units: number, moreInherited: number): void {
+    entry.share?.countGranted(units - entry.counted, moreInherited);
+    entry.counted = units;
   }
 }
 
-function usedOf({ rule, reserved }: BudgetCharge, used: CostVector | undefined): number {
-  return toAmount(used?.[rule.unitIndex] ?? Number.NaN, reserved);
+function unitsIn(amounts: CostVector | undefined, { rule }: BudgetCharge, fallback: number): number {
+  return toAmount(amounts?.[rule.unitIndex] ?? Number.NaN, fallback);
 }

@@ -19,7 +19,7 @@ import {
 } from '../protocol/reserve-messages.ts';
 import { GRANT_MS } from '../protocol/safety.ts';
 import type { BucketOfCall } from '../protocol/share-messages.ts';
-import type { FinalUse, GrantTally } from './grant-tally.ts';
+import type { CallEnd, GrantTally } from './grant-tally.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
@@ -41,7 +41,7 @@ type SentRequest = {
   /** What earlier owners have charged. That cannot be refunded. */
   charged: CostVector | undefined;
   /** Set if the call has ended before the new owner acknowledged it as running. */
-  over: FinalUse | undefined;
+  over: CallEnd | undefined;
   /** Set once the call is granted under a budget. */
   tally?: GrantTally | undefined;
 };
@@ -50,7 +50,7 @@ type SentRequest = {
 type OpenEnd = {
   readonly open: SentRequest;
   readonly isUrgent: boolean;
-  readonly over: FinalUse;
+  readonly over: CallEnd;
   readonly end: ReserveEnd;
   sentMs: number;
   isCounted?: boolean;
@@ -114,7 +114,6 @@ export class ReserveClient {
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
-    open.tally?.end({ used }, open.sinceMs);
     // The new owner does not know the call yet. It would drop the end, and with it the use beyond the reservation.
     if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
@@ -131,6 +130,7 @@ export class ReserveClient {
   /** Reports what a running call has used so far, and what to keep reserved for it. */
   topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
     const open = this.#open.get(id);
+    open?.tally?.topUp(usedSoFar);
     if (open?.isGranted !== true) return;
     this.#topUps.set(open.request.id, {
       id: open.request.id,
@@ -216,7 +216,7 @@ export class ReserveClient {
     for (const end of ends) {
       end.sentMs = nowMs;
       end.isCounted = end.open.tally !== undefined;
-      end.open.tally?.sendEnd(end.over, nowMs);
+      end.open.tally?.sendEnd(end.over, end.end.used, nowMs);
     }
     return ends.map(({ end }) => end);
   }
@@ -256,7 +256,6 @@ export class ReserveClient {
 
   /** Call this on a new stream to the owner. Sends a report at once, with everything that is unanswered. */
   repeat(): void {
-    this.#shares?.doubt();
     this.#pace.reset();
     this.#decidedDueMs = DUE;
     for (const open of this.#waiting.values()) open.sentMs = DUE;
@@ -324,7 +323,7 @@ export class ReserveClient {
     this.#decided.push(request.id);
     this.#waiting.delete(request.id);
     open.isGranted = true;
-    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, answer.limits);
+    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, answer.limits, nowMs);
     if (open.over !== undefined) this.end(id, open.over.used);
     return request.isRunning ? undefined : { ...answer, id };
   }
@@ -346,10 +345,11 @@ export class ReserveClient {
     const over = ends.map((end) => ({ ...end.open, over: end.over }));
     const known = [...over, ...opens].map((open) => ({ ...open, charged: chargedOf(open) }));
     known.sort((a, b) => Number(b.charged !== undefined) - Number(a.charged !== undefined));
-    for (const open of known) open.tally?.changeOwner(open.over, nowMs);
-    for (const open of known)
-      if (open.over === undefined || hasMore(open.over, open.charged))
-        this.#add(open, open.charged !== undefined);
+    for (const open of known) {
+      const continues = open.over === undefined || hasMore(open.over, open.charged);
+      open.tally?.changeOwner(open.over, continues, nowMs);
+      if (continues) this.#add(open, open.charged !== undefined);
+    }
   }
 
   /** See `ReportRunning`. */
@@ -382,7 +382,7 @@ function slotsOf(cost: CallCost): CallCost {
 }
 
 /** Did a finished call use more than earlier owners charged? False for a call that never ran. */
-function hasMore({ used }: FinalUse, charged: CostVector | undefined): boolean {
+function hasMore({ used }: CallEnd, charged: CostVector | undefined): boolean {
   return charged !== undefined && beyond(used, charged)?.some((amount) => amount > 0) === true;
 }
 

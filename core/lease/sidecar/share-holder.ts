@@ -83,6 +83,7 @@ export class ShareHolder {
       reservedOf: tables.reservedOf,
       tuning,
       nextSession: () => ++this.#lastSession,
+      isInDoubt: () => this.#isInDoubt,
       persists: () => this.#save !== undefined,
       hurry: () => {
         this.#isReportDue = true;
@@ -173,13 +174,18 @@ export class ShareHolder {
   }
 
   /** The tally of a call that was just granted; undefined unless it is charged to a budget that can have shares. */
-  tallyOf(call: SharedCall, limits: readonly RemainingUnits[]): GrantTally | undefined {
-    const charges = limits.flatMap(({ rule: id, charged }) => {
+  tallyOf(call: SharedCall, limits: readonly RemainingUnits[], nowMs: number): GrantTally | undefined {
+    const charges = limits.flatMap(({ rule: id, charged, periodEndMs = 0 }) => {
       const rule = this.#limits.get(id)?.rule;
       if (rule === undefined || charged === undefined) return [];
-      return { rule, reserved: charged, findShare: (nowMs: number) => this.#findShare(id, call, nowMs) };
+      return {
+        rule,
+        reserved: charged,
+        periodEndMs,
+        findShare: (atMs: number) => this.#findShare(id, call, atMs),
+      };
     });
-    return charges.length === 0 ? undefined : new GrantTally(charges);
+    return charges.length === 0 ? undefined : new GrantTally(charges, nowMs);
   }
 
   /** Call this every `tickMs`. */
@@ -228,7 +234,7 @@ export class ShareHolder {
     this.#checkDue(nowMs);
   }
 
-  /** Call this on a new stream. No units are returned until the owner replies: a new one would not count them. */
+  /** Call this when the stream has changed. No units are returned until the owner replies: a new one would not count them. */
   doubt(): void {
     this.#isInDoubt = true;
   }
@@ -355,7 +361,7 @@ export class ShareHolder {
     // The owner cannot evict an idle key while a sidecar has a share of it.
     const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
     const isOld = nowMs - share.calledAtMs >= (isBrief ? this.tuning.crowdedUnusedMs : this.tuning.unusedMs);
-    if (isOld && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
+    if (isOld && !this.#isOpen(share.name.slot) && share.totals.inherited === 0) this.#close(share, nowMs);
   }
 
   /** An open call may still cost more. */

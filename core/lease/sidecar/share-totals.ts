@@ -14,8 +14,8 @@ export class ShareTotals {
   /** For a budget: what granted calls are counted with, and the reservations of earlier owners among that. */
   granted = 0;
   inherited = 0;
-  /** The part of `leasedTotal` that an earlier process had spent. */
-  spentEarlier = 0;
+  /** What the other totals count and the books do not: an earlier process's spending, less refunds of earlier periods. */
+  excluded = 0;
   /** When the oldest call was allowed whose refund has not been reported yet. */
   #refundSinceMs = NEVER;
   /** The last report, the unacknowledged ones, and the last acknowledged one. */
@@ -90,8 +90,7 @@ export class ShareTotals {
 
   /** The totals that only a budget reports. `open`: the units of the share that running calls may refund. */
   toBooks(level: number, open: number): Pick<ShareReport, 'settled' | 'open'> {
-    const charged =
-      this.leasedTotal - this.spentEarlier - this.returned - this.refunded - level + this.granted;
+    const charged = this.leasedTotal - this.excluded - this.returned - this.refunded - level + this.granted;
     return { settled: charged - open - this.inherited, open: open + this.inherited };
   }
 

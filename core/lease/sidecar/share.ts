@@ -23,6 +23,7 @@
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
 import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
+import type { LimitTables } from '../../decide/shared-buckets.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Standings } from '../../view/standing.ts';
@@ -50,8 +51,9 @@ export type ShareContext = AllowanceContext & {
   readonly buckets: BucketTable;
   readonly standings: Standings;
   readonly keys: Pick<KeyTable, 'ruleOf' | 'ruleAt'>;
-  /** The units of a bucket that open calls have reserved. */
-  reservedOf(slot: Slot): number;
+  readonly reservedOf: LimitTables['reservedOf'];
+  /** True while the owner may have changed. */
+  isInDoubt(): boolean;
   /** Is state saved for the next start? */
   persists(): boolean;
   /** Makes a report due at once. */
@@ -101,6 +103,8 @@ export class Share {
   #answeredMs = Number.NEGATIVE_INFINITY;
   #fallback: Fallback | undefined;
   #periodEndMs = 0;
+  /** When the sidecar learned that the previous period had ended. */
+  #periodSinceMs = Number.NEGATIVE_INFINITY;
   #typical = 0;
   #largest = 0;
   /** Units of calls that did not fit. Up to this many are returned with their requests, for the owner to grant. */
@@ -125,6 +129,11 @@ export class Share {
   /** True from the start of an outage at this share until an owner answers. */
   get isAlone(): boolean {
     return this.#fallback !== undefined;
+  }
+
+  /** The end of a budget's period as of the last answer; 0 before the first. */
+  get periodEndMs(): number {
+    return this.#periodEndMs;
   }
 
   /** Records a new call and its size. */
@@ -178,22 +187,26 @@ export class Share {
    */
   refund(units: number, sinceMs: number): void {
     if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#answeredMs)) return;
+    // A new owner would write the units off.
+    if (this.#limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
     this.#add(-units);
-    this.totals.refund(units, sinceMs);
+    this.passRefund(units, sinceMs);
     this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
-  /** Counts units of a granted call, and puts the share into the next report. See `GrantTally`. */
-  countGranted(units: number): void {
+  /** Adds to the totals of granted calls, and puts the share into the next report. See `GrantTally`. */
+  countGranted(units: number, inherited: number): void {
     this.totals.granted += units;
+    this.totals.inherited += inherited;
     this.#hurry();
   }
 
-  /** Ends a call that an earlier owner had `reserved` units for. The `unused` ones go to the present owner. */
-  endInherited(reserved: number, unused: number, sinceMs: number): void {
-    this.totals.inherited -= reserved;
-    if (unused > 0) this.totals.refund(unused, sinceMs);
-    this.#hurry();
+  /** Passes on units that a call allowed at `sinceMs` did not use, and that the share does not hold. */
+  passRefund(units: number, sinceMs: number): void {
+    if (units === 0) return;
+    this.totals.refund(units, sinceMs);
+    // The owner gives nothing back for a call of an earlier period.
+    if (sinceMs < this.#periodSinceMs) this.totals.excluded -= units;
   }
 
   /** See `FallbackAllowance.isDue`. */
@@ -232,6 +245,7 @@ export class Share {
     this.#add(answer.leasedTotal - this.totals.leasedTotal);
     this.#answer = answer;
     this.totals.leasedTotal = answer.leasedTotal;
+    if (this.#periodEndMs > 0 && answer.periodEndMs > this.#periodEndMs) this.#periodSinceMs = nowMs;
     this.#periodEndMs = answer.periodEndMs;
     this.hasOwed = false;
     if (answer.asOf > this.#frozenSeq) this.#frozen = 0;
@@ -325,8 +339,8 @@ export class Share {
     this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
-    this.totals.spentEarlier = isBudget ? saved.spent : 0;
-    this.totals.leasedTotal = saved.level + this.totals.spentEarlier;
+    this.totals.excluded = isBudget ? saved.spent : 0;
+    this.totals.leasedTotal = saved.level + this.totals.excluded;
     this.totals.refilled = isBudget ? 0 : saved.spent;
     this.#frozen = Math.max(0, (saved.burst ?? burst) - burst);
     this.#setBucket(0, burst + this.#frozen, nowMs);
@@ -533,7 +547,8 @@ export class Share {
       persists: this.#context.persists(),
       isOver: false,
       ...this.totals.toReport(level, nowMs),
-      ...(this.#limit.isBudget && this.totals.toBooks(level, this.#context.reservedOf(this.name.slot))),
+      ...(this.#limit.isBudget &&
+        this.totals.toBooks(level, this.#context.reservedOf(this.name.slot, this.#periodSinceMs))),
     };
   }
 }

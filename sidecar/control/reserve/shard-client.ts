@@ -123,6 +123,7 @@ export class ShardClient {
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
     this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
+    this.shares?.doubt();
     if (stream !== undefined) this.#client.repeat();
   }
 

@@ -34,7 +34,13 @@ type Meter = {
 };
 
 /** A share as of its sidecar's last step. `balance` is what its equation leaves over; undefined while it has none. */
-type SeenShare = { readonly meter: Meter; level: number; byUse: number; balance: number | undefined };
+type SeenShare = {
+  readonly meter: Meter;
+  level: number;
+  byUse: number;
+  balance: number | undefined;
+  inherited?: number;
+};
 
 export class Auditor {
   /**
@@ -51,8 +57,6 @@ export class Auditor {
   #equalSum = 0;
   /** What calls that ended in this step did not use. A full bucket drops some of it. */
   #refunded = 0;
-  /** The call was granted. If an earlier owner did that, its refund is reported with the share. */
-  #isGranted = false;
   #isEdited = false;
 
   constructor(rule: LimitRule) {
@@ -86,7 +90,6 @@ export class Auditor {
     return () => {
       charge(-unused);
       this.#refunded = Math.max(0, unused);
-      this.#isGranted = !isLocal;
     };
   }
 
@@ -157,14 +160,15 @@ export class Auditor {
   }
 
   #auditShare(sidecar: SimulatedSidecar, share: Share, seen: SeenShare): void {
-    const { leasedTotal, refilled, returned, refunded } = share.totals;
+    const { leasedTotal, refilled, returned, refunded, inherited } = share.totals;
     const level = sidecar.levelOf(share);
     const charged = seen.meter.charged.get(sidecar) ?? 0;
     const isConnected = !share.isAlone && !this.#isEdited && level !== undefined;
     const balance = isConnected ? leasedTotal + refilled - returned - refunded - charged - level : undefined;
     if (balance !== undefined && seen.balance !== undefined) {
       const equation = 'share.ts: level = leasedTotal + refilled - returned - refunded - charged';
-      assertAtMost(equation, seen.balance - (this.#isGranted ? this.#refunded : 0), balance);
+      // The refund of an earlier owner's grant is reported with the share, but was never in its bucket.
+      if (inherited === seen.inherited) assertAtMost(equation, seen.balance, balance);
       assertAtMost(equation, balance, seen.balance + this.#refunded);
     }
     const spendable = Math.max(0, level ?? 0);
@@ -173,6 +177,7 @@ export class Auditor {
     seen.level = spendable;
     seen.byUse = share.byUse.allowance;
     seen.balance = balance;
+    seen.inherited = inherited;
     if (this.#rule.failureMode === 'Open' && share.isAlone) this.except('failureMode is Open');
     if (share.hasOwed) this.except('failureMode allows one extra call');
     if (

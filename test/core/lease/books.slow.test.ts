@@ -10,10 +10,10 @@ const CENT = 10_000;
 const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
 
 /** Sidecars whose calls reserve more than they use, and run for up to 8 s. `rest` ends all calls and heals everything. */
-function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS = 2 } = {}) {
+function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS = 2, writeMs = 0 } = {}) {
   const { between, pick } = createChoices(seed);
   const rule = createBudget(limit, { per: ['user'] });
-  const world = new SharedWorld({ seed, rule, sidecars: 3, faults });
+  const world = new SharedWorld({ seed, rule, sidecars: 3, faults, writeMs });
   let isCalling = true;
   const wish = () => {
     const used = between(1, 2 * CENT);
@@ -84,7 +84,12 @@ function assertBooks(
 ) {
   const property = fc.property(fc.noShrink(fc.nat()), (seed) => {
     const { between, pick } = createChoices(seed);
-    const options = { limit: pick([20_000e6, 8e6]), faults: NETWORKS[between(0, 2)], perS: pick([0.2, 2]) };
+    const options = {
+      limit: pick([20_000e6, 8e6]),
+      faults: NETWORKS[between(0, 2)],
+      perS: pick([0.2, 2]),
+      writeMs: pick([0, 20, 300]),
+    };
     const { world, rule, rest } = startFleet(seed, options);
     // A call that is granted before its sidecar has any share cannot be accounted for by the next owner.
     world.run(15_000);

@@ -16,7 +16,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
-import { toRestoredUse } from '../../../operator/backup/restored-use.ts';
+import { toRestoredUsage } from '../../../operator/backup/restored-usage.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { Agenda } from './agenda.ts';
@@ -35,6 +35,8 @@ export type WorldOptions = {
   readonly owner?: Partial<OwnerStart>;
   /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
   readonly reportMs?: number | undefined;
+  /** How long a write of the usage takes. Left out: no time. */
+  readonly writeMs?: number | undefined;
   /** The priority that each sidecar reports; the policies allow all of them. Left out: Normal. */
   readonly priorityOf?: (at: number) => Priority;
   /** For one of several clusters: their common time, and what else its owner sends. */
@@ -54,6 +56,10 @@ export type Wish = {
   readonly units?: number;
   readonly used?: number;
   readonly lastsMs?: number;
+  /** Its estimate for limits that are not strict. Left out: `units`. */
+  readonly learned?: number;
+  /** A second after it is allowed, it reports that it has used this much. */
+  readonly usedSoFar?: number;
 };
 
 /** What became of one. `reason`: '' where it was allowed. */
@@ -96,6 +102,9 @@ export class SharedWorld {
   ownerClockAheadMs = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
+  readonly #writeMs: number;
+  /** The write that is running. It takes effect when it ends, or when its owner does. */
+  #writing: DueUse | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
   /** What owners have saved, by bucket. */
   readonly #saved = new Map<string, UseRecord>();
@@ -132,6 +141,7 @@ export class SharedWorld {
     this.#rule = rule;
     this.#faults = faults;
     this.#reportMs = reportMs;
+    this.#writeMs = options.writeMs ?? 0;
     this.startOwner(owner);
     for (let at = 0; at < sidecars; at++) this.start(at, undefined);
   }
@@ -156,10 +166,8 @@ export class SharedWorld {
     return this.calls.slice(before);
   }
 
-  call(
-    at: number,
-    { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, prefersHold }: Wish = {},
-  ): void {
+  call(at: number, wish: Wish = {}): void {
+    const { user = UNKNOWN, units = 1, used = units, lastsMs = 0, by, prefersHold, usedSoFar } = wish;
     const sidecar = this.#sidecar(at);
     if (sidecar.isDead) return;
     const { unit } = this.#rule;
@@ -168,12 +176,12 @@ export class SharedWorld {
     const call = createCall({ agent: `a${at}`, user, ...by });
     const request = {
       call,
-      cost: costOf({ [unit]: units }),
+      cost: Object.assign(costOf({ [unit]: units }), amounts({ [unit]: wish.learned ?? units })),
       metering: 'complete',
       hold: { maxHoldMs: 60_000, hasKnownTimeout: prefersHold, prefersHold },
       callerHash: () => hash,
     } as const;
-    sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end }) => {
+    sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end, topUp }) => {
       this.calls.push({
         sidecar: at,
         user,
@@ -193,6 +201,8 @@ export class SharedWorld {
         remaining: denial?.violations.map(({ remaining }) => remaining),
       });
       if (end === undefined) return;
+      if (usedSoFar !== undefined)
+        this.agenda.at(this.nowMs + 1_000, () => topUp?.(amounts({ [unit]: usedSoFar })));
       const ended = this.auditor.allowed(sidecar, { call, reserved: units, used, isLocal }, this.nowMs);
       this.agenda.at(this.nowMs + lastsMs, () => {
         ended();
@@ -278,6 +288,7 @@ export class SharedWorld {
   }
 
   killOwner(): void {
+    this.#endWrite();
     this.#transcript?.add(this.nowMs, 'owner ends', this.#handedOver);
     this.#heldShares =
       this.#owner?.takeHeldShares(this.nowMs).filter((share) => !isOfSlots(share)) ?? this.#heldShares;
@@ -288,6 +299,8 @@ export class SharedWorld {
 
   /** It shuts down gracefully: the next one knows what was used. */
   stopOwner(): void {
+    this.#endWrite();
+    this.#listLosses();
     this.#save(this.#owner?.exactUse(this.nowMs));
     this.#handedOver = this.#owner?.handover(this.nowMs);
     this.#isFinal ||= this.#owner !== undefined;
@@ -308,7 +321,7 @@ export class SharedWorld {
     return (spentPercent) => {
       this.auditor.except('etcd was restored');
       this.#saved.clear();
-      const records = toRestoredUse(this.#rule, saved, spentPercent, this.nowMs);
+      const records = toRestoredUsage(this.#rule, saved, spentPercent, this.nowMs);
       this.#save({ forgotten: [], records, slots: [], version: 0 });
       [this.#heldShares, this.#savedSlots, this.#isFinal, this.#handedOver] = [[], [], false, undefined];
       this.#register.clear();
@@ -388,19 +401,31 @@ export class SharedWorld {
   #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
-    this.#listLosses();
     this.#serveAt(this.nowMs);
   }
 
   #listLosses(): void {
-    for (const loss of this.#owner?.takeLosses(this.nowMs) ?? []) {
-      this.#transcript?.add(this.nowMs, `owner writes off ${loss.units}`);
-      // As in the history, a loss that a second owner writes off replaces the first.
-      const at = this.lost.findIndex(
-        ({ occasion, bucket }) => occasion === loss.occasion && `${bucket.key}` === `${loss.bucket.key}`,
-      );
-      this.lost[at < 0 ? this.lost.length : at] = loss;
-    }
+    const losses = this.#owner?.takeLosses(this.nowMs) ?? [];
+    for (const { units } of losses) this.#transcript?.add(this.nowMs, `owner writes off ${units}`);
+    this.lost.push(...losses);
+  }
+
+  #write(owner: ShardOwner, due: DueUse): void {
+    this.#listLosses();
+    this.#writing = due;
+    const end = (): void => {
+      if (this.#writing !== due) return;
+      this.#endWrite();
+      owner.useSaved(due, this.nowMs);
+      if (this.#writeMs > 0) this.#serveAt(this.nowMs);
+    };
+    if (this.#writeMs === 0) end();
+    else this.agenda.at(this.nowMs + this.#writeMs, end);
+  }
+
+  #endWrite(): void {
+    this.#save(this.#writing);
+    this.#writing = undefined;
   }
 
   #read(take: () => void): void {
@@ -415,10 +440,8 @@ export class SharedWorld {
     if (this.ownerClockAheadMs !== 0) this.auditor.except("the owner's clock is wrong");
     if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
     owner.reconcile(this.nowMs);
-    this.#listLosses();
     const due = owner.takeDueUse();
-    this.#save(due);
-    if (due !== undefined) owner.useSaved(due, this.nowMs);
+    if (due !== undefined) this.#write(owner, due);
     if (owner.isHeldSharesDue && !this.#isSavingSlots) this.#saveSlots(owner);
     for (const [instance, reply] of owner.takeReplies(this.nowMs)) this.#reply(instance, reply);
     this.#cluster?.serve(owner);

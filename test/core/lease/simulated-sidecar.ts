@@ -54,6 +54,8 @@ export type Outcome = {
   readonly hasAsked: boolean;
   readonly isLocal?: boolean;
   readonly end?: (used: CostVector) => void;
+  /** Reports the progress of a granted call to its owner. */
+  readonly topUp?: (usedSoFar: CostVector) => void;
 };
 
 type OpenCall = {
@@ -181,7 +183,11 @@ export class SimulatedSidecar {
       };
       warn();
       const { terms } = waiting.request;
-      decided({ reason: '', hasAsked, isLocal: terms?.kind !== 'granted' || terms.rules.size === 0, end });
+      const topUp = (usedSoFar: CostVector): void => {
+        for (const grant of waiting.grants) grant.topUp(usedSoFar, usedSoFar);
+      };
+      const isLocal = terms?.kind !== 'granted' || terms.rules.size === 0;
+      decided({ reason: '', hasAsked, isLocal, end, topUp });
     }
   }
 

@@ -6,7 +6,7 @@ import type { Slot } from '../bucket/bucket-shape.ts';
 /** Two windows and the interval of the sweep are less than five minutes. */
 const WINDOW_MS = 140_000;
 
-export class RecentUse {
+export class RecentUsage {
   #current = new Map<Slot, number>();
   #previous = new Map<Slot, number>();
   #windowEndMs: number | undefined;

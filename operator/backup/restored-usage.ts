@@ -19,7 +19,7 @@ const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
  * budget without `per` gets a record even if none was saved; other unsaved keys are unknown. A budget over all clusters
  * is charged only at the hub, and only the percentage: the clusters report what they hold.
  */
-export function toRestoredUse(
+export function toRestoredUsage(
   rule: LimitRule,
   saved: readonly UseRecord[],
   percent: number,
@@ -48,22 +48,35 @@ export function toRestoredUse(
     const idleEnd =
       rule.idleMs === undefined ? undefined : { afterMs: rule.idleMs, atMs: wallMs + rule.idleMs };
     const gap = { allowed, spent: (allowed * percent) / 100, mostHeld };
-    return { ...(percent === 0 ? { ...running, used } : withGap({ ...running, used }, gap)), wallMs, idleEnd };
+    return {
+      ...(percent === 0 ? { ...running, used } : withGap({ ...running, used }, gap)),
+      wallMs,
+      idleEnd,
+    };
   });
 }
 
 /** Adds what may have been spent and leased since the backup, as far as the budget has room. */
 function withGap(
   record: UseRecord,
-  { allowed, spent, mostHeld }: { readonly allowed: number; readonly spent: number; readonly mostHeld: number },
+  {
+    allowed,
+    spent,
+    mostHeld,
+  }: { readonly allowed: number; readonly spent: number; readonly mostHeld: number },
 ): UseRecord {
   const left = Math.max(0, allowed - record.used);
   const restored = Math.min(left, Math.ceil(spent));
   const margin = Math.max(0, Math.min(left - restored, Math.ceil(mostHeld)));
-  const { settled, marks, margin: earlier = 0 } = record.books ?? { settled: record.used };
+  const {
+    settled,
+    marks,
+    margin: earlier = 0,
+    restored: unlisted = 0,
+  } = record.books ?? { settled: record.used };
   return {
     ...record,
     used: record.used + restored + margin,
-    books: { settled: settled + restored, marks, margin: earlier + margin, restored },
+    books: { settled: settled + restored, marks, margin: earlier + margin, restored: unlisted + restored },
   };
 }

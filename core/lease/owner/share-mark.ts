@@ -1,0 +1,15 @@
+// What the books of a budget record of one share.
+
+import type { ShareMark } from '../../key/saved-books.ts';
+import { settledOf } from '../protocol/share-messages.ts';
+import type { ShareAccount } from './lease-granter.ts';
+
+/** The mark of a share whose sidecar also has `granted` units in open reserve requests. */
+export function toMark(account: ShareAccount, granted: number): ShareMark {
+  return [account.id, account.report.bucket, settledOf(account.report), unsettledOf(account) + granted];
+}
+
+/** The units that a share holds, or that its running calls may refund. */
+export function unsettledOf({ leased, report }: ShareAccount): number {
+  return leased + (report.open ?? 0);
+}
