@@ -349,18 +349,24 @@ export class DurableUse {
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot) || this.hasUnsavedChunks(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
-    const { saved, held, rewriteAt, lowestSent } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
-    if (saved !== undefined && rewriteAt !== undefined) return true;
-    if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
+    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    const { saved, held, rewriteAt } = tracked;
+    if (
+      saved !== undefined &&
+      (rewriteAt !== undefined || saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved))
+    )
       return true;
-    if (this.#sharing !== undefined) {
-      const savedNow = saved === undefined ? 0 : usedSince(this.#buckets, slot, saved, nowMs);
-      return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
-    }
-    if (saved === undefined || isStale(this.#buckets, slot, saved, nowMs)) return used > 0;
-    if (lowestSent !== undefined && used > usedSince(this.#buckets, slot, lowestSent, nowMs)) return true;
+    if (this.#sharing === undefined) return !this.#isCovered(slot, tracked, used, nowMs);
+    const savedNow = saved === undefined ? 0 : usedSince(this.#buckets, slot, saved, nowMs);
+    return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
+  }
+
+  /** True if whatever the storage may hold is at least `used`, and the saved use is not too far ahead. */
+  #isCovered(slot: Slot, { saved, lowestSent }: TrackedBucket, used: number, nowMs: number): boolean {
+    if (saved === undefined || isStale(this.#buckets, slot, saved, nowMs)) return used <= 0;
+    if (lowestSent !== undefined && used > usedSince(this.#buckets, slot, lowestSent, nowMs)) return false;
     const savedNow = usedSince(this.#buckets, slot, saved, nowMs);
-    return used > savedNow || savedNow - used > this.#mostAhead(slot);
+    return used <= savedNow && savedNow - used <= this.#mostAhead(slot);
   }
 
   /** A cluster may lose only a part of what it has drawn and not used. The hub writes each lease anyway. */

@@ -56,12 +56,12 @@ export class HeldSharesTable {
 
   /** Takes over the last owner's shares. Call it before the first grant. Rejects as `save`. */
   async begin(shares: readonly HeldShare[]): Promise<void> {
-    await this.#write(fit(shares), false);
+    await this.#write(selectFitting(shares), false);
   }
 
   /** This is an owner's last write. `isFinal`: its exact usage is saved. Rejects as `save`. */
   async end(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
-    await this.#write(fit(shares), isFinal);
+    await this.#write(selectFitting(shares), isFinal);
   }
 
   isDue(isUrgent: boolean, nowMs: number): boolean {
@@ -74,7 +74,7 @@ export class HeldSharesTable {
    * another replica owns the shard, or with the Problems of the store.
    */
   async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[]> {
-    const fitting = fit(shares);
+    const fitting = selectFitting(shares);
     this.#last = { atMs: nowMs, bytes: JSON.stringify(fitting).length };
     await this.#write(fitting, false);
     return fitting;
@@ -95,7 +95,7 @@ export class HeldSharesTable {
 }
 
 /** If not all shares fit into one write: slots in the order given, because a limit depends on them, then the largest. */
-function fit(shares: readonly HeldShare[]): HeldShare[] {
+function selectFitting(shares: readonly HeldShare[]): HeldShare[] {
   const budgets = shares.filter((share) => !isOfSlots(share)).sort((a, b) => b.units - a.units);
   const fitting: HeldShare[] = [];
   let bytes = 0;

@@ -178,6 +178,10 @@ export class Auditor {
     seen.byUse = share.byUse.allowance;
     seen.balance = balance;
     seen.inherited = inherited;
+    this.#noteExceptions(sidecar, share);
+  }
+
+  #noteExceptions(sidecar: SimulatedSidecar, share: Share): void {
     if (this.#rule.failureMode === 'Open' && share.isAlone) this.except('failureMode is Open');
     if (share.hasOwed) this.except('failureMode allows one extra call');
     if (
