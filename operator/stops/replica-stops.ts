@@ -21,7 +21,7 @@ import { StopSigner } from './stop-signer.ts';
 
 const RETRY_MS = 1_000;
 
-/** What a replica makes of the list that a sidecar has when it connects. */
+/** How a replica handles the list that a sidecar reports when it connects. */
 export type ReportVerdict =
   | { readonly kind: 'ignored' }
   /** The list has a stop that may be lost, but no valid signature. */
@@ -59,8 +59,8 @@ export class ReplicaStops {
     };
     const endSigner = this.#signer.watch(send);
     const end = this.#register.watch((list) => {
-      if (list.revision < this.#stored.revision) {
-        // etcd was emptied or rolled back while this replica ran.
+      if (mayHaveLostStops(this.#stored, list, this.#clock.wallMs())) {
+        // After an ordinary resume etcd knows the previous list, so this changes nothing.
         this.#recoverer.forgetResults();
         void this.#recoverer.recover(this.#stored, 'this replica');
       }
@@ -156,6 +156,16 @@ export class ReplicaStops {
     const isDue = this.#unsaved.length > 0 && this.#changed !== undefined;
     this.#retry = isDue ? setTimeout(() => void this.#save(), RETRY_MS) : undefined;
   }
+}
+
+/**
+ * Whether etcd may have been emptied or rolled back between two lists. The revision alone does not show that, because a
+ * new action may be written before the watch resumes.
+ */
+function mayHaveLostStops(before: StopList, after: StopList, wallMs: number): boolean {
+  return (
+    after.revision < before.revision || activeAt(before.stops, wallMs).some((stop) => !isStored(stop, after))
+  );
 }
 
 /** Ends are stored in whole seconds, rounded up. */

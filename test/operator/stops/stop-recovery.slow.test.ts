@@ -234,6 +234,25 @@ it('a running replica writes its stops into an emptied etcd, and its lists still
   expect(await restored.agents()).toEqual(['a', 'b']);
 });
 
+it('a running replica recovers its stops even if a new stop reaches the emptied etcd before its watch resumes', async () => {
+  const [plane, emptied] = [await Plane.start(), await Plane.start()];
+  await plane.act(stop('a'));
+  await emptied.act(stop('b'));
+  const after = await emptied.backup();
+  const gone = (await plane.backup()).filter(({ key }) => !after.some((entry) => entry.key === key));
+  await plane.store.write(
+    [],
+    [
+      ...gone.map(({ key }) => ({ kind: 'delete', key }) as const),
+      ...after.map(({ key, value }) => ({ kind: 'put', key, value }) as const),
+    ],
+  );
+  await expect.poll(() => plane.agents()).toEqual(['a', 'b']);
+  await plane.act(resume('a'));
+  await plane.act(stop('c'));
+  expect(await plane.agents()).toEqual(['b', 'c']);
+});
+
 it('a recovery may exceed the bound on stops, and they can still be lifted', async () => {
   const register = new StopRegister(createMemoryStore(createClock()), { wallMs: () => 5_000 });
   await register.act(stop('a'));
