@@ -5,7 +5,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { BOOKS } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
-import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
+import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';
 import { AWAITED_PREFIX } from '../shards/shard-draws.ts';
@@ -22,6 +22,9 @@ export type Backup = {
 };
 
 const FORMAT = 'flyball-backup/1';
+
+/** The replica name under which a restore holds every claim until it has finished. */
+export const RESTORE_HOLDER = 'unfinished-restore';
 
 /**
  * The keys of running replicas; open approval requests, whose answers could otherwise be used twice; and which clusters
@@ -42,10 +45,18 @@ export function isTransient(key: string): boolean {
 }
 
 /**
- * Works while replicas run. Rejects with the Problems of the store, and with NOT_FOUND if no policy was ever published.
+ * Works while replicas run. Rejects with the Problems of the store, with CONFLICT during a restore, and with NOT_FOUND if
+ * no policy was ever published.
  */
 export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): Promise<Backup> {
-  const { entries } = await store.read(KEY_PREFIX);
+  const reading = await store.read(KEY_PREFIX);
+  const { entries } = reading;
+  // Scheduled backups keep running during a restore, and a partial one would become the newest.
+  if (readCluster(reading).holders.get('publisher')?.replica === RESTORE_HOLDER)
+    throw new Problem(
+      'CONFLICT',
+      'cannot save a backup, because a restore is running or was interrupted: wait for it, or run it again',
+    );
   if (!entries.some(({ key }) => key === HEAD_KEY))
     throw new Problem(
       'NOT_FOUND',

@@ -27,7 +27,7 @@ import { UseTable } from '../shards/use-table.ts';
 import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
-import { type Backup, type BackupEntry, isTransient } from './backup.ts';
+import { type Backup, type BackupEntry, isTransient, RESTORE_HOLDER } from './backup.ts';
 import { toRestoredUsage } from './restored-usage.ts';
 
 export type RestoreOptions = {
@@ -152,7 +152,7 @@ async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promi
   const keys = CLAIMS.map(claimKey);
   const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));
   const offset = Math.max(Math.floor(wallMs) * EPOCHS_PER_MS, readCluster(cluster).offset ?? 0);
-  const value = JSON.stringify({ replica: 'unfinished-restore', lease: 'none' });
+  const value = JSON.stringify({ replica: RESTORE_HOLDER, lease: 'none' });
   const written = await store.write(
     keys.map((key) => isAsRead(key, entries.get(key))),
     [

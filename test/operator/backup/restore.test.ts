@@ -71,6 +71,14 @@ describe('a backup', () => {
     await expect(takeBackup(store, wallMs)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
+  it('is not taken until a restore has finished, because it would lack stops and usage', async () => {
+    const backup = await save();
+    await expect(restoreFrom(backup, { store: breaking(store, 3) })).rejects.toThrow('cut off');
+    await expect(takeBackup(store, wallMs)).rejects.toThrow('a restore is running or was interrupted');
+    await restoreFrom(backup);
+    await expect(takeBackup(store, wallMs)).resolves.toMatchObject({ takenMs: wallMs });
+  });
+
   it.each([
     ['cut off', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
     ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
