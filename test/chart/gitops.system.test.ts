@@ -89,7 +89,7 @@ describe('the webhooks of the chart under server-side apply', () => {
   });
 });
 
-describe("the manual's GitOps commands", () => {
+describe('upgrades against an API server', () => {
   const AKS = { key: 'kubernetes.azure.com/managedby', operator: 'NotIn', values: ['aks'] };
   const CONFIGURATIONS = ['mutating', 'validating'].map((kind) => `${kind}webhookconfiguration/flyball`);
   let server: ApiServer;
@@ -133,7 +133,7 @@ describe("the manual's GitOps commands", () => {
     );
   }
 
-  it('upgrade after an edit by AKS, apply no hook, revoke a group, and leave no drift', () => {
+  it("the manual's GitOps commands upgrade after an edit by AKS, apply no hook, revoke a group, and leave no drift", () => {
     sync('etcd: {replicas: 3}');
     for (const configuration of CONFIGURATIONS) enforceAsAks(configuration);
     sync(`${readFileSync(`${ROOT}helm/flyball/values-ha.yaml`, 'utf8')}
@@ -147,6 +147,15 @@ image: {tag: next}`);
     const optOuts = 'jsonpath={.items[*].metadata.annotations.admissions\\.enforcer/disabled}';
     expect(server.kubectl('get', ...CONFIGURATIONS, '-o', optOuts)).toBe('true true');
   }, 120_000);
+
+  it('helm rejects an upgrade of a hub that omits hub.clusters', () => {
+    shell(`kubectl create namespace hub
+kubectl create deployment hub -n hub --image=flyball
+kubectl label deployment hub -n hub app.kubernetes.io/component=hub`);
+    expect(() =>
+      shell('helm template hub helm/flyball -n hub --kube-version 1.32.0 --dry-run=server'),
+    ).toThrow('this release is a hub');
+  });
 });
 
 it('a changed hook has another name, so that manifests with hooks can be applied again too', () => {

@@ -71,6 +71,10 @@ it('its NetworkPolicy admits clusters from any address', () => {
   expect(spec.ingress).toContainEqual({ ports: [{ port: 'control' }] });
 });
 
+it('ignores hostNetwork, which would open the NetworkPolicy of its etcd to every pod', () => {
+  expect(render(...HUB, ...EVERYTHING, 'hostNetwork=true')).toEqual(render(...HUB, ...EVERYTHING));
+});
+
 it.each([
   ['hub.tlsSecret=', 'needs hub.tlsSecret'],
   ['hub.policies=', 'needs hub.policies'],

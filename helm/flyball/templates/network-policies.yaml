@@ -76,7 +76,7 @@ spec:
   ingress:
   - ports: [{port: client}]
     {{- /* No selector matches a pod in the network of its node. etcd still requires a client certificate. */}}
-    {{- if not .Values.hostNetwork }}
+    {{- if or (.Values.hub).clusters (not .Values.hostNetwork) }}
     from:
     - podSelector:
         matchLabels: {{- include "flyball.selector" . | nindent 10 }}

@@ -1,4 +1,9 @@
 {{- if not (.Values.hub).clusters }}
+{{- /* Helm would point the hub's Service at no pod before it fails on the Deployment's immutable selector. */}}
+{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace .Release.Name | default dict }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/component" "" $running) "hub" }}
+{{- fail "this release is a hub, but hub.clusters is not set: pass its values again, or add --reset-then-reuse-values" }}
+{{- end }}
 {{- $webhookPort := (.Values.webhook).port | default 15594 | int }}
 {{- if has $webhookPort (list 15590 15592 15596 15598) }}
 {{- fail (printf "webhook.port: the control plane uses %d for something else: choose another port, such as 10250" $webhookPort) }}
