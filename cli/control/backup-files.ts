@@ -55,7 +55,7 @@ export async function readBackup(file: string): Promise<Backup> {
   return parseBackup(text, file);
 }
 
-/** Saves a backup in `file`, unless the first valid one of the `earlier` files is of other data. */
+/** Saves a backup in `file`, unless the first valid backup among `earlier` has a different lineage. */
 async function saveAfter(store: Store, file: string, earlier: readonly string[]): Promise<string> {
   const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());

@@ -11,7 +11,7 @@ export type HubOutage = {
 };
 
 /** Longer than a restart of the hub's process, or a change of a shard's owner there. */
-export const OUTAGE_AFTER_MS = 10_000;
+const OUTAGE_AFTER_MS = 10_000;
 
 /** Every owned shard draws at least every 30 s. So one that has not drawn for this long has moved to another replica. */
 const MOVED_AFTER_MS = 45_000;

@@ -23,7 +23,7 @@ export function readUidRange(annotations: LabelSet | undefined): UidRange | unde
 }
 
 /**
- * The last id but one of the range, or `configured` if there is no usable range. OpenShift gives the first id to the
+ * The second-to-last id of the range, or `configured` if there is no usable range. OpenShift gives the first id to the
  * agent's containers. Istio gives the last one to its proxy, and does not intercept the traffic of that id.
  */
 export function chooseSidecarUid(

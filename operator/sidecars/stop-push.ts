@@ -4,7 +4,7 @@ import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
-/** `minRevision`: the lowest that the stream may get. `isBehind`: it has not got the current list. */
+/** `minRevision`: the lowest revision that the stream may receive. `isBehind`: it has not received the current list. */
 type Receiver = { minRevision: number; isBehind: boolean };
 
 export class StopPush {

@@ -46,13 +46,14 @@ export class ControlStops {
     await this.#file?.close();
   }
 
-  /** Returns false if the list is not newer. */
+  /** Returns false if the list is neither newer nor newly signed. */
   #apply(text: string): boolean {
     const list = parseStopList(text);
     if (list === undefined) throw new Problem('INVALID', 'it is no list of stops');
     // The same list may come again with a signature that it lacked, as during an upgrade.
-    const isResigned = list.signatures?.some((signature) => !this.#text.includes(signature)) === true;
-    if (list.revision < this.#revision || (list.revision === this.#revision && !isResigned)) return false;
+    const hasNewSignature = list.signatures?.some((signature) => !this.#text.includes(signature)) === true;
+    if (list.revision < this.#revision || (list.revision === this.#revision && !hasNewSignature))
+      return false;
     this.#revision = list.revision;
     this.#text = text;
     this.#changed(list.stops);

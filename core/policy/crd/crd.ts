@@ -39,7 +39,7 @@ const whole = (description: string): Schema => ({
 const STATUS: Schema = {
   type: 'object',
   description: 'Whether the policy is active. Written by Flyball.',
-  // kstatus, which Flux and Helm use, takes a resource without a status for ready.
+  // kstatus, which Flux and Helm use, treats a resource without a status as ready.
   default: { observedGeneration: -1 },
   properties: {
     observedGeneration: {

@@ -200,5 +200,5 @@ function keepSpec({ metadata, spec }: Resource): LimitRange & ResourceQuota {
 }
 
 function keepUidRange({ metadata }: Resource): { readonly uidRange: UidRange | undefined } {
-  return { uidRange: readUidRange(mapOf(mapOf(metadata).annotations) as LabelSet) }; // The API server takes only strings.
+  return { uidRange: readUidRange(mapOf(mapOf(metadata).annotations) as LabelSet) }; // Annotation values are always strings.
 }

@@ -32,7 +32,7 @@ export function isStarting(period: StartupPeriod | undefined, wallMs: number): b
   return period !== undefined && Math.abs(wallMs - period.startMs) < period.durationMs;
 }
 
-/** Whether all regular containers have ended for good. Kubelet then stops the sidecar, before the pod's phase changes. */
+/** Whether all regular containers have exited and will not restart. Kubelet then stops the sidecar, before the pod's phase changes. */
 export function isFinishing({ spec, status }: PodWithStatus): boolean {
   const exits = status?.containerStatuses?.map(({ state }) => state?.terminated?.exitCode) ?? [];
   const isFinal = (code: number | undefined): boolean =>
