@@ -25,7 +25,7 @@ import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
-import { type FinalState, ShardStore } from './shard-store.ts';
+import { type ExactState, ShardStore } from './shard-store.ts';
 import type { Ownership } from './use-table.ts';
 
 export type OwnedShardOptions = Ownership & {
@@ -48,7 +48,7 @@ export type OwnedShardOptions = Ownership & {
   send(sidecar: string, reply: OwnerReply): void;
   readonly writeOffs: WriteOffRecorder;
   /** What `abandon` returned when this replica last lost the shard. */
-  readonly unsaved?: FinalState | undefined;
+  readonly unsaved?: ExactState | undefined;
 };
 
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
@@ -71,7 +71,7 @@ export class OwnedShard {
   readonly #options: OwnedShardOptions;
   readonly #store: ShardStore;
   /** See `OwnedShardOptions.unsaved`. Set only until the shard is served. */
-  #unsaved: FinalState | undefined;
+  #unsaved: ExactState | undefined;
   readonly #draws: ShardDraws;
   #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
@@ -223,18 +223,18 @@ export class OwnedShard {
    * Stops at once without saving, because another replica may own the shard. Returns the exact state, which the next
    * ownership of this replica saves if there was no other.
    */
-  abandon(): FinalState | undefined {
+  abandon(): ExactState | undefined {
     const owner = this.#owner;
     this.#stop();
-    return owner === undefined ? this.#unsaved : this.#finalStateOf(owner);
+    return owner === undefined ? this.#unsaved : this.#exactStateOf(owner);
   }
 
   /** If this fails, the usage that was saved ahead covers the loss, and fast buckets start empty. */
   #saveAll(owner: ShardOwner): Promise<void> {
-    return this.#store.end(this.#finalStateOf(owner), owner.handover(this.#options.clock.nowMs()));
+    return this.#store.end(this.#exactStateOf(owner), owner.handover(this.#options.clock.nowMs()));
   }
 
-  #finalStateOf(owner: ShardOwner): FinalState {
+  #exactStateOf(owner: ShardOwner): ExactState {
     const nowMs = this.#options.clock.nowMs();
     const losses = this.#takeLosses(owner);
     return { epoch: this.epoch, use: owner.exactUse(nowMs), losses, heldShares: owner.takeHeldShares(nowMs) };

@@ -12,7 +12,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
-import type { FinalState } from './shard-store.ts';
+import type { ExactState } from './shard-store.ts';
 
 export type OwnedShardsOptions = Omit<
   OwnedShardOptions,
@@ -34,7 +34,7 @@ export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
   /** The exact state of the shards that were lost a moment ago. */
-  readonly #unsaved = new Map<number, FinalState>();
+  readonly #unsaved = new Map<number, ExactState>();
   #planned: Planned | undefined;
 
   constructor(options: OwnedShardsOptions) {

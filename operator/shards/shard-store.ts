@@ -11,7 +11,7 @@ import { HeldSharesTable } from './held-shares-table.ts';
 import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
 
 /** The exact state of an owner that grants nothing any more. */
-export type FinalState = {
+export type ExactState = {
   readonly epoch: number;
   readonly use: DueUse | undefined;
   readonly losses: readonly BudgetLoss[];
@@ -36,7 +36,7 @@ export class ShardStore {
    * replica has served the shard since, it replaces the usage that was saved ahead.
    */
   async begin(
-    unsaved: FinalState | undefined,
+    unsaved: ExactState | undefined,
     wallMs: number,
   ): Promise<SavedShard & Pick<OwnerStart, 'heldShares' | 'isFinal'>> {
     let [use, { shares, epoch, isFinal }] = await Promise.all([
@@ -59,14 +59,14 @@ export class ShardStore {
   }
 
   /** Saves the state for the next owner. `handover` is the usage of buckets that are not otherwise saved. */
-  async end(state: FinalState, handover: readonly UseRecord[] | undefined): Promise<void> {
+  async end(state: ExactState, handover: readonly UseRecord[] | undefined): Promise<void> {
     const isFinal = await this.#saveExactly(state);
     if (handover !== undefined) await this.#use.handOver(handover);
     await this.heldShares.end(state.heldShares, isFinal);
   }
 
   /** Resolves to false if there are too many buckets to save them all. */
-  async #saveExactly({ use, losses }: FinalState): Promise<boolean> {
+  async #saveExactly({ use, losses }: ExactState): Promise<boolean> {
     const isComplete = use !== undefined && (await this.#use.saveLast(use, toWrites(losses)));
     for (const loss of losses) this.#onListed(loss);
     return isComplete;

@@ -12,7 +12,7 @@ import { ReserveRequests } from './reserve-requests.ts';
 export type PendingSessions = Set<OwnerSession>;
 
 /** The buckets that a finished call used, and the version of the saved use when it was settled. */
-export type SettledCall = { readonly slots: Chain['slots']; readonly version: number };
+export type UnsavedEnd = { readonly slots: Chain['slots']; readonly version: number };
 
 /** Collects what goes into the next reply. */
 export class OwnerSession {
@@ -36,7 +36,7 @@ export class OwnerSession {
   readonly #answers: ReserveReply[] = [];
   readonly #ended: number[] = [];
   /** Ends to acknowledge once their use is saved. */
-  readonly #unsavedEnds = new Map<number, SettledCall>();
+  readonly #unsavedEnds = new Map<number, UnsavedEnd>();
 
   constructor(sidecar: string, number: number, pending: PendingSessions, nowMs: number) {
     this.sidecar = sidecar;
@@ -71,7 +71,7 @@ export class OwnerSession {
   }
 
   /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
-  end(id: number, spent: SettledCall | undefined): void {
+  end(id: number, spent: UnsavedEnd | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
     // A repeated end must not be acknowledged before the first one is saved.
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
@@ -79,7 +79,7 @@ export class OwnerSession {
   }
 
   /** Queues the acknowledgements whose use is now saved. */
-  acknowledge(isUnsaved: (spent: SettledCall) => boolean): void {
+  acknowledge(isUnsaved: (spent: UnsavedEnd) => boolean): void {
     for (const [id, spent] of this.#unsavedEnds) {
       if (isUnsaved(spent)) continue;
       this.#unsavedEnds.delete(id);

@@ -27,7 +27,7 @@ type Entry = BudgetCharge & {
 };
 
 /** What a call used in total; undefined means as reserved. */
-export type CallEnd = { readonly used: CostVector | undefined };
+export type FinalUsage = { readonly used: CostVector | undefined };
 
 export class GrantTally {
   readonly #entries: readonly Entry[];
@@ -49,7 +49,7 @@ export class GrantTally {
    * Call this each time that the call's end goes into a report, before the shares do. `charged` is what that end makes
    * the owner charge an inherited call.
    */
-  sendEnd({ used }: CallEnd, charged: CostVector | undefined, nowMs: number): void {
+  sendEnd({ used }: FinalUsage, charged: CostVector | undefined, nowMs: number): void {
     this.#findShares(nowMs);
     for (const entry of this.#entries) {
       const units = unitsIn(used, entry, entry.held);
@@ -65,7 +65,7 @@ export class GrantTally {
   }
 
   /** Call this when the owner changes. `continues`: the new owner is told of the call, and will get its end. */
-  changeOwner(end: CallEnd | undefined, continues: boolean, nowMs: number): void {
+  changeOwner(end: FinalUsage | undefined, continues: boolean, nowMs: number): void {
     if (end !== undefined) this.sendEnd(end, undefined, nowMs);
     if (!continues) return;
     this.#findShares(nowMs);

@@ -19,7 +19,7 @@ import {
 } from '../protocol/reserve-messages.ts';
 import { GRANT_MS } from '../protocol/safety.ts';
 import type { BucketOfCall } from '../protocol/share-messages.ts';
-import type { CallEnd, GrantTally } from './grant-tally.ts';
+import type { FinalUsage, GrantTally } from './grant-tally.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
@@ -41,7 +41,7 @@ type SentRequest = {
   /** What earlier owners have charged. That cannot be refunded. */
   charged: CostVector | undefined;
   /** Set if the call has ended before the new owner acknowledged it as running. */
-  over: CallEnd | undefined;
+  over: FinalUsage | undefined;
   /** Set once the call is granted under a budget. */
   tally?: GrantTally | undefined;
 };
@@ -50,7 +50,7 @@ type SentRequest = {
 type OpenEnd = {
   readonly open: SentRequest;
   readonly isUrgent: boolean;
-  readonly over: CallEnd;
+  readonly over: FinalUsage;
   readonly end: ReserveEnd;
   sentMs: number;
   isCounted?: boolean;
@@ -382,7 +382,7 @@ function slotsOf(cost: CallCost): CallCost {
 }
 
 /** Did a finished call use more than earlier owners charged? False for a call that never ran. */
-function hasMore({ used }: CallEnd, charged: CostVector | undefined): boolean {
+function hasMore({ used }: FinalUsage, charged: CostVector | undefined): boolean {
   return charged !== undefined && beyond(used, charged)?.some((amount) => amount > 0) === true;
 }
 
