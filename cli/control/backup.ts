@@ -51,8 +51,8 @@ export const BACKUP_HELP = {
   group: 'operate',
   description:
     '`save` writes all that the control plane keeps in etcd into a file, while it runs. `restore` replaces what etcd has with that;\n' +
-    'stop the control plane first. Sidecars go on without a restart, and the audit record shows the gap. What budgets spent since\n' +
-    'the backup is not in it: say how much to count. The steps are in docs/kubernetes/production.md#backup-and-restore.',
+    'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' +
+    'the backup can be recovered: say how much to write off. The steps are in docs/kubernetes/production.md#backup-and-restore.',
 } as const;
 
 /** A save or a restore. `by` names the user. Resolves to the text to print. */
@@ -106,9 +106,12 @@ export async function toBackupTask({
   const { restore } = await import('../../operator/backup/restore.ts');
   return async (store, by) => {
     const { entry, budgetKeys } = await restore({ store, clock: createClock(), from, spentPercent, by });
+    const writtenOff =
+      `budget keys with ${spentPercent}% written off: ${budgetKeys}; \`budget history\` lists them once the control plane runs\n` +
+      'up to 27.5% more stays set aside for two minutes, and while a sidecar of the backup is missing\n';
     return (
       `restored the state of ${entry.gap?.since}; entry ${entry.revision} of the audit record shows the gap\n` +
-      `budget keys with ${spentPercent}% written off: ${budgetKeys}\nstart the control plane now; \`budget history\` then lists the write-offs\n`
+      `${spentPercent > 0 ? writtenOff : ''}start the control plane now\n`
     );
   };
 }

@@ -169,7 +169,8 @@ export class Standings {
     const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(slot) : 0;
     // What an expired override or an earlier, higher limit allowed is not deducted from the next period.
     const lowered = this.#buckets.isBudget(slot) ? this.#buckets.budgetOf(slot).lowered : 0;
-    return { reserved, debt: -(this.#buckets.levelOf(slot) + this.elsewhereOf(slot) + reserved + lowered) };
+    const left = this.#buckets.levelOf(slot) + this.elsewhereOf(slot) + this.unconfirmedOf(slot);
+    return { reserved, debt: -(left + reserved + lowered) };
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget that this process keeps. */

@@ -13,8 +13,9 @@ import {
   parseBudgetAction,
   parseBudgetRecord,
 } from '../../core/budgets/budget-action.ts';
-import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/budgets/write-off.ts';
+import { type HistoryRecord, parseWriteOff } from '../../core/budgets/write-off.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { WRITE_OFFS_PREFIX } from '../shards/shard-store.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import {
   isAsRead,
@@ -27,7 +28,6 @@ import {
 
 const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTIONS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
-export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
 /** Shorter than the timeout of the command. */
 const WAIT_MS = 3_500;
@@ -39,11 +39,6 @@ export type PendingAction = { readonly act: BudgetAction; readonly entry: StoreE
 /** The write that queues a change for the owner of its budget. */
 export function toPendingWrite(action: BudgetAction): StoreChange {
   return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
-}
-
-/** The write that adds a write-off to the history. */
-export function toWriteOffWrite(writeOff: WriteOff): StoreChange {
-  return { kind: 'put', key: WRITE_OFFS_PREFIX + writeOff.act.id, value: JSON.stringify(writeOff) };
 }
 
 /** Every method rejects with the Problems of the store. */

@@ -20,13 +20,13 @@ import { type Clock, readClock } from '../../lib/runtime/clock.ts';
 import { warnOfLaterUse } from '../../lib/runtime/clock-watch.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
-import type { WriteOffRecorder } from '../budgets/write-off-recorder.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
 import { type ExactState, ShardStore } from './shard-store.ts';
 import type { Ownership } from './use-table.ts';
+import type { WriteOffRecorder } from './write-off-recorder.ts';
 
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;

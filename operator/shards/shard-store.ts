@@ -5,10 +5,11 @@ import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { HeldShare } from '../../core/lease/owner/held-share.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
-import { toWriteOffWrite } from '../budgets/budget-register.ts';
-import type { Store, StoreChange } from '../store/store.ts';
+import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
 import { HeldSharesTable } from './held-shares-table.ts';
 import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
+
+export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
 /** The exact state of an owner that grants nothing any more. */
 export type ExactState = {
@@ -74,5 +75,7 @@ export class ShardStore {
 }
 
 function toWrites(losses: readonly BudgetLoss[]): StoreChange[] {
-  return losses.flatMap(({ writeOffs }) => writeOffs.map(toWriteOffWrite));
+  return losses
+    .flatMap(({ writeOffs }) => writeOffs)
+    .map((each) => ({ kind: 'put', key: WRITE_OFFS_PREFIX + each.act.id, value: JSON.stringify(each) }));
 }

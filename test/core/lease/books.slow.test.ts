@@ -207,7 +207,9 @@ describe('a restore', () => {
     world.run(5 * MINUTE_MS);
     for (const at of [0, 1]) world.keepCalling(at, 10, () => ({ user: 'ann', units: 1e6 }));
     world.run(MINUTE_MS);
-    expect(world.calls.at(-1)?.reason).not.toBe('');
+    const { denial } = world.calls.findLast(({ sidecar }) => sidecar === 1) ?? {};
+    expect(denial?.reason).toBe('BUDGET_EXHAUSTED');
+    expect(denial?.violations[0]?.debt).toBeUndefined();
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 });
