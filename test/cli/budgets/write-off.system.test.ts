@@ -90,7 +90,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
   );
   const command = /no call has spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(
-    `"command":"${command}","limit":"default/test/all","name":"default/lost","value":${share}`,
+    `"command":"${command}","limit":"default/test/all","name":"default/lost","reason":"sidecar-lost","value":${share}`,
   );
   await slack.shown(command);
   const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
