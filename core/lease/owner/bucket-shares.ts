@@ -340,6 +340,7 @@ export class BucketShares implements BucketStatus {
       report: { ...report, refilled: report.refilledKnown },
       leasedTotal: report.leasedTotal,
       leased: 0,
+      leasedMs: Number.NEGATIVE_INFINITY,
       frozen: 0,
       overlap: new Overlap(),
       denied: NOT_DENIED,

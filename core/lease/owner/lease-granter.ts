@@ -44,6 +44,8 @@ export type ShareAccount = {
   /** All units ever leased to the sidecar, and those that it may still spend. */
   leasedTotal: number;
   leased: number;
+  /** When it last got a lease. */
+  leasedMs: number;
   /** By how much the burst has fallen since that report. The sidecar has frozen as much of its share. */
   frozen: number;
   readonly overlap: Overlap;
@@ -104,8 +106,10 @@ export class LeaseGranter {
     if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
     const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
     const room = free.mostLeased - this.#bucket.leased;
-    const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare, room);
-    if (units <= 0) return 0;
+    const share = this.#shareOf(account, nowMs);
+    const units = Math.min(share - account.leased, spare, room);
+    if (units <= 0 || this.#canWait(account, share, nowMs)) return 0;
+    account.leasedMs = nowMs;
     this.#rounds?.took(id, units);
     return units;
   }
@@ -257,6 +261,16 @@ export class LeaseGranter {
 
   get #limit(): SharedLimit {
     return this.#bucket.free.limit;
+  }
+
+  /**
+   * True if a large share of a budget needs no top-up yet. While its sidecar is new, its target changes by more than is
+   * saved ahead with nearly every call, and each top-up would be a write.
+   */
+  #canWait({ hourlyUse, leased, leasedMs, report }: ShareAccount, share: number, nowMs: number): boolean {
+    const { manyCalls, topUpBelow, topUpMs } = this.#tuning.budgets;
+    const isAmple = leased >= Math.max(manyCalls * report.typical, topUpBelow * share);
+    return hourlyUse !== undefined && isAmple && nowMs < leasedMs + topUpMs;
   }
 
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */

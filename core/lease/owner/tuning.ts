@@ -67,6 +67,10 @@ export const OWNER_TUNING = {
     maxIntervalMs: 300_000,
     /** A pace is measured over at least this time. */
     minPaceMs: 30_000,
+    /** A share of at least this many calls is topped up only this often, unless it is below this fraction of its target. */
+    manyCalls: 64,
+    topUpMs: 30_000,
+    topUpBelow: 2 / 3,
     /** The most shares whose state is saved with a budget: in each write, and in the last one of an owner. */
     maxMarks: 128,
     maxFinalMarks: 4_096,

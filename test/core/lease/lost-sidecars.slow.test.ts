@@ -158,6 +158,7 @@ describe('a write-off', () => {
 
   it('is only the part of a share that the next process does not continue with', () => {
     const world = useBudget();
+    world.run(40_000);
     const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;
     world.restart(0);
     const resumed = world.sidecars[0]?.kept?.shares[0]?.level ?? 0;
