@@ -207,7 +207,7 @@ describe('a restore', () => {
     world.run(5 * MINUTE_MS);
     for (const at of [0, 1]) world.keepCalling(at, 10, () => ({ user: 'ann', units: 1e6 }));
     world.run(MINUTE_MS);
-    const { denial } = world.calls.findLast(({ sidecar }) => sidecar === 1) ?? {};
+    const { denial } = world.calls.findLast(({ sidecar, used }) => sidecar === 1 && used === 1e6) ?? {};
     expect(denial?.reason).toBe('BUDGET_EXHAUSTED');
     expect(denial?.violations[0]?.debt).toBeUndefined();
     expect(excessOf(rule, world.calls)).toBe(0);
