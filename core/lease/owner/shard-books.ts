@@ -37,10 +37,12 @@ export type Outstanding = {
   readonly isComplete: boolean;
 };
 
+/** One period of a budget. Its eviction, or a reset for idleness, replaces the object `budget`. */
+type Period = { readonly budget: object | undefined; readonly endMs: number };
+
 type OpenReconciliation = {
   readonly reconciliation: Reconciliation;
-  readonly name: BucketName;
-  readonly periodEndMs: number;
+  readonly period: Period;
   readonly occasion: string;
 };
 
@@ -63,7 +65,7 @@ export class ShardBooks {
   readonly #unbooked = new Set<Slot>();
   /** The shares of sidecars that died without reporting, until the policies are known. */
   readonly #lostShares: HeldShare[] = [];
-  readonly #losses = new Map<Slot, Loss[]>();
+  readonly #losses = new Map<Slot, { readonly period: Period; readonly losses: Loss[] }>();
   #reconciledMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
@@ -86,11 +88,6 @@ export class ShardBooks {
       for (const record of records) this.#openRecord(record, nowMs);
     }
     this.#writeOffLostShares(nowMs);
-  }
-
-  /** The units of a budget that are charged, and that no sidecar has confirmed yet. */
-  unconfirmedOf(slot: Slot): number {
-    return this.#reconciliationOf(slot)?.unconfirmed ?? 0;
   }
 
   /** Applies the first report of a share. Returns the units of it that are not charged to this period yet. */
@@ -127,7 +124,8 @@ export class ShardBooks {
   writeOff(slot: Slot, loss: Loss): void {
     if (loss.units <= 0) return;
     this.#durable.rewrite(slot);
-    const losses = this.#losses.getOrInsert(slot, []);
+    if (!this.#isRunning(slot, this.#losses.get(slot)?.period)) this.#losses.delete(slot);
+    const { losses } = this.#losses.getOrInsert(slot, { period: this.#periodOf(slot), losses: [] });
     const at = losses.findIndex(({ occasion }) => occasion === loss.occasion);
     if (at < 0) losses.push(loss);
     else losses[at] = { ...loss, units: loss.units + (losses[at] as Loss).units };
@@ -172,11 +170,12 @@ export class ShardBooks {
 
   /** Takes the losses that are not listed yet. Each is returned once. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
-    const taken = [...this.#losses].flatMap(([slot, losses]) => {
+    const taken = [...this.#losses].flatMap(([slot, { period, losses }]) => {
+      // The store may have been unavailable until the period was over. A refund would enlarge the next one.
+      if (!this.#isRunning(slot, period)) return [];
       const bucket = this.#durable.nameOf(slot);
-      const periodEndMs = this.#tables.buckets.periodEndMs(slot);
       const figures = this.#decider.budgets.figuresOf(slot, nowMs);
-      return losses.map((loss) => ({ ...loss, bucket, periodEndMs, figures }));
+      return losses.map((loss) => ({ ...loss, bucket, periodEndMs: period.endMs, figures }));
     });
     this.#losses.clear();
     return taken;
@@ -185,15 +184,12 @@ export class ShardBooks {
   /** The books to save with a budget's record, with at most `maxMarks` marks. Undefined while they are unknown. */
   toSaved(slot: Slot, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
     if (this.#unbooked.has(slot)) return undefined;
-    const {
-      marks: inherited,
-      isComplete,
-      margin,
-    } = this.#reconciliationOf(slot)?.books ?? NOTHING_UNCONFIRMED;
+    const reconciliation = this.#reconciliationOf(slot);
+    const { marks: inherited, isComplete, margin } = reconciliation?.books ?? NOTHING_UNCONFIRMED;
     const marks = inherited && [...inherited, ...outstanding.marks];
     const hasMarks = marks !== undefined && marks.length <= maxMarks;
     return {
-      settled: Math.max(0, this.#chargedOf(slot) - outstanding.units - this.unconfirmedOf(slot)),
+      settled: Math.max(0, this.#chargedOf(slot) - outstanding.units - (reconciliation?.unconfirmed ?? 0)),
       marks: hasMarks ? marks : undefined,
       isComplete: (hasMarks && outstanding.isComplete && isComplete) || undefined,
       margin,
@@ -225,20 +221,14 @@ export class ShardBooks {
   }
 
   #add(slot: Slot, reconciliation: Reconciliation, occasion: string): Reconciliation {
-    const [name, periodEndMs] = [this.#durable.nameOf(slot), this.#tables.buckets.periodEndMs(slot)];
-    this.#open.set(slot, { reconciliation, name, periodEndMs, occasion });
+    this.#open.set(slot, { reconciliation, period: this.#periodOf(slot), occasion });
     return reconciliation;
   }
 
-  /** The bucket's reconciliation. One whose period is over, or whose bucket was evicted, is dropped here. */
+  /** The bucket's reconciliation. One whose period is over is dropped here. */
   #reconciliationOf(slot: Slot): Reconciliation | undefined {
     const open = this.#open.get(slot);
-    if (open === undefined) return undefined;
-    if (
-      open.name === this.#durable.nameOf(slot) &&
-      open.periodEndMs === this.#tables.buckets.periodEndMs(slot)
-    )
-      return open.reconciliation;
+    if (open === undefined || this.#isRunning(slot, open.period)) return open?.reconciliation;
     this.#open.delete(slot);
     this.#show(slot);
     return undefined;
@@ -258,6 +248,20 @@ export class ShardBooks {
   /** Views count unconfirmed units as left, as they do leases. */
   #show(slot: Slot): void {
     this.#tables.standings.setUnconfirmed(slot, this.#open.get(slot)?.reconciliation.unconfirmed ?? 0);
+  }
+
+  #periodOf(slot: Slot): Period {
+    const { buckets } = this.#tables;
+    return { budget: buckets.sides[slot], endMs: buckets.periodEndMs(slot) };
+  }
+
+  #isRunning(slot: Slot, period: Period | undefined): boolean {
+    const { buckets } = this.#tables;
+    return (
+      period !== undefined &&
+      period.budget === buckets.sides[slot] &&
+      period.endMs === buckets.periodEndMs(slot)
+    );
   }
 
   #chargedOf(slot: Slot): number {

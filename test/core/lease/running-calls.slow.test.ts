@@ -90,6 +90,17 @@ it('refunds stay in a share while its owner is gone, and so are not written off'
   expect(books?.writtenOff).toBeLessThan(1e6);
 });
 
+it('a loss is not listed under the next period if its write has waited until then', () => {
+  const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
+  world.writeMs = 120_000;
+  world.call(0, { units: 1_000 });
+  world.run(500);
+  world.kill(0);
+  world.bury(0);
+  world.run(300_000);
+  expect(world.lost).toEqual([]);
+});
+
 describe('a call from before midnight', () => {
   it('is not charged to the new day by a new owner', () => {
     const world = startWorld(createBudget(100_000), { untilMidnightMs: 30_000 });

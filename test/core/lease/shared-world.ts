@@ -98,11 +98,11 @@ export class SharedWorld {
   /** What owners have written off. */
   readonly lost: KeyLoss[] = [];
   reports = 0;
+  writeMs: number;
   /** How far the wall clock of the owner is ahead. */
   ownerClockAheadMs = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
-  readonly #writeMs: number;
   /** The write that is running. It takes effect when it ends, or when its owner does. */
   #writing: DueUse | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
@@ -141,7 +141,7 @@ export class SharedWorld {
     this.#rule = rule;
     this.#faults = faults;
     this.#reportMs = reportMs;
-    this.#writeMs = options.writeMs ?? 0;
+    this.writeMs = options.writeMs ?? 0;
     this.startOwner(owner);
     for (let at = 0; at < sidecars; at++) this.start(at, undefined);
   }
@@ -417,10 +417,10 @@ export class SharedWorld {
       if (this.#writing !== due) return;
       this.#endWrite();
       owner.useSaved(due, this.nowMs);
-      if (this.#writeMs > 0) this.#serveAt(this.nowMs);
+      if (this.writeMs > 0) this.#serveAt(this.nowMs);
     };
-    if (this.#writeMs === 0) end();
-    else this.agenda.at(this.nowMs + this.#writeMs, end);
+    if (this.writeMs === 0) end();
+    else this.agenda.at(this.nowMs + this.writeMs, end);
   }
 
   #endWrite(): void {
