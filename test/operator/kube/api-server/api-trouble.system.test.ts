@@ -86,7 +86,9 @@ describe('an operator', () => {
       ({ status }) => status === 201,
     );
     const read = async () => (await server.call({ method: 'GET', path: `${POLICIES}/${name}` })).body.status;
-    expect(await until(read, Boolean)).toMatchObject({ observedGeneration: 1 });
+    // The API server gives a new policy a status without conditions.
+    const status = await until(read, (given) => mapOf(given).conditions !== undefined);
+    expect(status).toMatchObject({ observedGeneration: 1 });
   }
 
   it('that gets 429 at its start stays alive and unready, and then starts', async () => {
