@@ -123,7 +123,7 @@ describe('kubectl flyball', () => {
     [['audit', 'show'], 2, 'audit list or audit verify'],
     [['doctor', 'agents'], 2, 'unexpected argument "agents"'],
     [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
-    [['backup', 'save', 'file', '-n', 'x'], 2, 'concerns the whole installation'],
+    [['audit', 'list', '-n', 'x'], 2, 'concerns the whole installation'],
     [['explain', 'pod', '-A'], 2, 'works on one namespace'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],

@@ -1,4 +1,4 @@
-// @kubernetes/client-node takes as much memory as a whole sidecar: only `flyball operator` loads it.
+// @kubernetes/client-node takes as much memory as a whole sidecar: only an operator or the chart's hub loads it.
 
 import { readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -23,9 +23,9 @@ async function isImported(leftOut: readonly RegExp[]): Promise<boolean> {
 }
 
 describe('the client library of Kubernetes', () => {
-  it('is imported by no command but a starting operator', async () => {
+  it('is imported by no command but a starting operator, or a hub that keeps its certificates in a Secret', async () => {
     expect(await isImported([])).toBe(true);
-    expect(await isImported([/\/start-operator\.ts$/])).toBe(false);
+    expect(await isImported([/\/start-operator\.ts$/, /\/control-store\.ts$/])).toBe(false);
   });
 
   it('is a file of its own in the image, which only an operator reads', async () => {
