@@ -25,7 +25,7 @@ async function isImported(leftOut: readonly RegExp[]): Promise<boolean> {
 describe('the client library of Kubernetes', () => {
   it('is imported by no command but a starting operator, or a hub that keeps its certificates in a Secret', async () => {
     expect(await isImported([])).toBe(true);
-    expect(await isImported([/\/start-operator\.ts$/, /\/control-store\.ts$/])).toBe(false);
+    expect(await isImported([/\/start-operator\.ts$/, /\/api-connection\.ts$/])).toBe(false);
   });
 
   it('is a file of its own in the image, which only an operator reads', async () => {
