@@ -5,7 +5,7 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 /** The API server's wording, as in `User "ann" cannot list resource "pods" in API group ""`. */
 const DENIAL = /cannot (\w+) resource "([^"]+)"/g;
 
-/** The denied operations, such as `list pods, leases`. Undefined if the error is not about permissions. */
+/** The denied operations, such as `list pods, leases`. Returns undefined for any other error. */
 export function describeMissingRights(error: unknown): string | undefined {
   const { message, cause } = toProblem(error);
   // The message may be truncated, but its cause has all of kubectl's output.

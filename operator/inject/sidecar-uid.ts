@@ -14,7 +14,7 @@ const MAX_MAPPED_UID = 65_535;
 /** The user ids that pods of a namespace may have, both inclusive. */
 export type UidRange = { readonly first: number; readonly last: number };
 
-/** The range in the annotations of a namespace. Undefined if they have none, or one that OpenShift would reject too. */
+/** The range in the annotations of a namespace. Returns undefined if it is missing, or if OpenShift would reject it. */
 export function readUidRange(annotations: LabelSet | undefined): UidRange | undefined {
   const [, start, separator, end] = /^(\d+)([/-])(\d+)$/.exec(annotations?.[RANGE_ANNOTATION] ?? '') ?? [];
   const first = Number(start);

@@ -181,7 +181,7 @@ export class ShardBooks {
     return taken;
   }
 
-  /** The books to save with a budget's record, with at most `maxMarks` marks. Undefined while they are unknown. */
+  /** The books to save with a budget's record, with at most `maxMarks` marks. Returns undefined if they are unknown. */
   toSaved(slot: Slot, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
     if (this.#unbooked.has(slot)) return undefined;
     const reconciliation = this.#reconciliationOf(slot);

@@ -16,7 +16,7 @@ const PREPARE_MS = 300_000;
 /** A period by the clock of a node, in milliseconds since 1970. */
 export type StartupPeriod = { readonly startMs: number; readonly durationMs: number };
 
-/** The period in which the pod's sidecar may still be starting. Undefined if it has failed or was restarted. */
+/** The period in which the pod's sidecar may still be starting. Returns undefined if it has failed or was restarted. */
 export function readStartupPeriod({ status }: PodWithStatus): StartupPeriod | undefined {
   const sidecar = status?.initContainerStatuses?.find(({ name }) => name === SIDECAR);
   if (sidecar === undefined || sidecar.restartCount > 0) return undefined;

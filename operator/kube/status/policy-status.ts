@@ -35,7 +35,7 @@ export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
   /** Shards that have had no owner for a while. */
   readonly ownerless: ReadonlySet<number>;
-  /** Undefined if the cluster has no hub. */
+  /** Set only if the cluster has a hub. */
   readonly hub?: HubView | undefined;
   /** The revision since which this policy text is active; undefined if it is not active. */
   revisionOf(text: string): number | undefined;

@@ -140,7 +140,7 @@ describe('the status of policies', () => {
   it.each([
     ['a restarted sidecar', {}, 'Never', 'WaitingForSidecars'],
     ['a pod whose agent has succeeded', { terminated: { exitCode: 0 } }, 'OnFailure', 'NoPods'],
-    ['a pod whose agent has failed for good', { terminated: { exitCode: 1 } }, 'Never', 'NoPods'],
+    ['a pod whose agent has failed permanently', { terminated: { exitCode: 1 } }, 'Never', 'NoPods'],
     ['a pod whose agent will be retried', { terminated: { exitCode: 1 } }, 'OnFailure', 'WaitingForSidecars'],
     ['a pod whose agent always restarts', { terminated: { exitCode: 0 } }, 'Always', 'WaitingForSidecars'],
   ])('tells whether to wait for %s', async (_what, agentState, restartPolicy, reason) => {
