@@ -96,7 +96,8 @@ function toText(value: unknown, change = (text: string): string => text): string
   return toVisible(JSON.stringify(value ?? null, toShown));
 }
 
-function toVisible(text: string): string {
+/** Replaces each character that would be hidden or interpreted with its escape, such as `\u{202e}`. */
+export function toVisible(text: string): string {
   return text.replaceAll(UNPRINTABLE, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`);
 }
 

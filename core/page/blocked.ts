@@ -1,6 +1,7 @@
 // Converts a cause of blocking to a line of "Blocked now".
 
 import type { Approval } from '../approvals/approval.ts';
+import { toVisible } from '../approvals/shown-call.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { needsClusterRights } from '../stops/stop-action.ts';
 import {
@@ -22,7 +23,15 @@ import {
 } from './sentences.ts';
 import { reaches, toIso, type ViewerContext } from './viewer-context.ts';
 
-const NOTHING = { by: null, limit: null, since: null, until: null, answerBy: null, asks: null };
+const NOTHING = {
+  by: null,
+  limit: null,
+  since: null,
+  until: null,
+  answerBy: null,
+  asks: null,
+  toolArguments: null,
+};
 
 type Line = Omit<Blocked, 'agents' | 'count' | 'state'>;
 type Of<State> = Extract<BlockCause, { readonly state: State }>;
@@ -117,6 +126,8 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext
     sentence: toAsksSentence(first, limit && { ...limit.row, per }, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
+    // A sidecar has escaped them, but a replica cannot rely on that.
+    toolArguments: budget === undefined ? toVisible(first.shown) : null,
     mayAct: reaches(context.acts, namespaceOfRequest(first)),
   };
 }

@@ -74,6 +74,11 @@ export type Blocked = {
   readonly answerBy: string | null;
   /** The amount that an approval adds, for all these agents together; null for a tool call. */
   readonly asks: { readonly unit: Unit; readonly amount: number } | null;
+  /**
+   * For a tool call that waits for approval: its arguments, as `flyball approvals` prints them; '' if the request has
+   * none. Whoever may read the agent's namespace gets them. Null for all other lines.
+   */
+  readonly toolArguments: string | null;
   /** The viewer can answer, resume, or allow more. */
   readonly mayAct: boolean;
 };

@@ -2,6 +2,8 @@
 // here.
 
 import type { Approval } from '../approvals/approval.ts';
+import { toVisible } from '../approvals/shown-call.ts';
+import { UNKNOWN } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import { toWords } from '../denial/amount.ts';
@@ -121,13 +123,15 @@ function toLimitSentence(
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toAsksSentence(
-  { what, budget, askedMs }: Pick<Approval, 'what' | 'budget' | 'askedMs'>,
+  { what, user, budget, askedMs }: Pick<Approval, 'what' | 'user' | 'budget' | 'askedMs'>,
   limit: Allowance | undefined,
   context: SentenceContext,
 ): string {
   const isOld = context.wallMs - askedMs > PATIENCE_MS;
-  if (budget === undefined)
-    return `It wants to call ${what}. Its run ${isOld ? 'may have given up waiting' : 'waits for an answer'}; the command approvals shows the arguments.`;
+  if (budget === undefined) {
+    const call = toVisible(user === UNKNOWN ? what : `${what} for user ${user}`);
+    return `It wants to call ${call}. Its run ${isOld ? 'may have given up waiting' : 'waits for an answer'}.`;
+  }
   const [fresh, old] = context.isMany
     ? [
         'Their runs wait, and go on where they were',

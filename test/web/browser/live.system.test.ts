@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { until } from '../../sidecar/until.ts';
-import { busyScene, CANARY, crowdScene, NOW_MS, oddScene, oneAgentScene, sumOf } from './scenes.ts';
+import { busyScene, crowdScene, NOW_MS, oneAgentScene, sumOf } from './scenes.ts';
 import { flawsOf, rowNames, shows } from './screen.ts';
 import type { Stage } from './stage.ts';
 import { useStages } from './staged.ts';
@@ -163,16 +163,4 @@ it('10,000 agents need three routes and small answers, and no request for a row'
     new Set(['/', '/page.css', '/page.js', 'session', 'overview', 'rows']),
   );
   expect(new Set(requests.filter(({ pathname }) => pathname.endsWith('rows')).map(String)).size).toBe(4);
-});
-
-it('the arguments of a tool call that waits are in no answer', async () => {
-  const stage = await open(oddScene());
-  const { page, requests } = stage;
-  await stage.visit('?agent=plain&agentNamespace=odd');
-  await shows(page.getByRole('dialog'), 'delete_rows');
-  await row(stage, 'plain').waitFor();
-  const urls = [...requests.map(String), `${stage.url}v1/page/activity`, `${stage.url}v1/page/limits`];
-  const bodies = (await Promise.all(urls.map(async (url) => (await fetch(url)).text()))).join();
-  expect(bodies).toContain('delete_rows');
-  expect(bodies).not.toContain(CANARY);
 });

@@ -16,7 +16,7 @@ const [MINUTE_MS, DAY_MS] = [60_000, 24 * HOUR_MS];
 const TODAY_MS = NOW_MS - (NOW_MS % DAY_MS);
 const MIDNIGHT_MS = TODAY_MS + DAY_MS;
 
-/** It stands where a tool call has its arguments. */
+/** It stands in prompts and keys, which the web UI must never show. */
 export const CANARY = 'canary-7f3a91';
 export const ODD_NAMES = ['<script>alert(1)</script>', 'w'.repeat(200), 'وكيل البحث الأول'] as const;
 
@@ -139,6 +139,12 @@ export function oddScene(): Scene {
     })),
     { agent: 'plain', namespace: 'odd', usual: 4, today: 1, budget: 5, state: 'asks for a tool' },
   ]);
+}
+
+/** One agent that waits for approval of a payment. `shown`: see `Approval`. */
+export function paymentScene(shown: string): Scene {
+  const member = { agent: 'payer', namespace: 'default', today: 1, budget: 5 };
+  return { ...sceneOf([member]), approvals: [{ ...questionOf(member), what: 'pay at bank', shown }] };
 }
 
 /** 10,000 agents in 40 namespaces, 250 of them stopped with theirs and 13 asking. Each has `days` of history. */
@@ -343,7 +349,7 @@ function questionOf(member: Member): Approval {
     isNotified: false,
     ...(state === 'asks'
       ? { what: `${limit.policy}/${limit.limit}`, digest: '', shown: '', budget }
-      : { what: 'the tool delete_rows', digest: 'd', shown: `{"table":"${CANARY}"}` }),
+      : { what: 'the tool delete_rows', digest: 'd', shown: '{"table":"orders"}' }),
   };
 }
 

@@ -65,7 +65,7 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   return { ...governed, port, page, openai, anthropic, call, line, activity };
 }
 
-it("sums are equal in every grouping and to the provider's books, and no answer has a prompt, an argument or a key", async () => {
+it("sums are equal in every grouping and to the provider's books, and no reply has a prompt, a key, or an argument that needs no approval", async () => {
   // Only under a limit in tokens or dollars are streams of OpenAI asked for their usage.
   const dollars = '{name: spend, unit: USD, rates: [{limit: 1000, window: 1h}]}';
   const own = await startOwn(payments([dollars], '  restrictedTools: [wipe]\n'));
@@ -109,8 +109,9 @@ it("sums are equal in every grouping and to the provider's books, and no answer 
     [{ name: 'writer-ben', today: ofWriter, calls: 4 }],
   ]);
 
-  const paying = pay(asCoder, { amount: 500, to: 'CANARY' });
-  const { id, asks } = await own.line('asks');
+  const paying = pay(asCoder, { amount: 500, to: 'ACME' });
+  const { id, asks, toolArguments } = await own.line('asks');
+  expect(toolArguments).toContain('{"amount":500,"to":"ACME"}');
   expect((await page.send<AgentReply>('agents/coder')).decisions).toMatchObject([
     { call: 'wipe', why: expect.stringContaining('does not allow') },
   ]);
@@ -123,6 +124,7 @@ it("sums are equal in every grouping and to the provider's books, and no answer 
     expect.stringMatching(/^ann allowed coder a call of .*make_payment.*, page$/),
   ]);
   await page.send('limits');
+  expect(JSON.stringify([await page.overview(), await page.send('activity')])).not.toContain('ACME');
   expect(page.texts.filter((text) => text.includes('CANARY'))).toEqual([]);
 });
 

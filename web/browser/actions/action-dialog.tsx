@@ -8,10 +8,11 @@ import type { WriteRequest } from '../data/request.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { LimitName } from '../parts/figures.tsx';
 import type { AgentRef } from '../parts/link.tsx';
+import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { HOUR_MS, nextMidnight } from '../words/times.ts';
-import { closeDialog, dialog, needsCode, perform } from './action.ts';
+import { type Act, closeDialog, dialog, needsCode, perform } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';
 
@@ -33,7 +34,7 @@ export function ActionDialog() {
     case 'more':
       return <MoreDialog who={open.who} limit={open.limit} />;
     case 'code':
-      return <FormDialog title={open.act.title} verb={open.act.verb} toChange={() => open.act.change} />;
+      return <CodeDialog act={open.act} />;
     case 'sign-in':
       return (
         <Dialog kind="ask" title="Sign in to answer" onClose={closeDialog}>
@@ -41,6 +42,19 @@ export function ActionDialog() {
         </Dialog>
       );
   }
+}
+
+function CodeDialog({ act: { title, verb, change, request } }: { readonly act: Act }) {
+  return (
+    <FormDialog title={title} verb={verb} toChange={() => change}>
+      {request && (
+        <div>
+          <p>{request.sentence}</p>
+          <ToolArguments text={request.toolArguments} />
+        </div>
+      )}
+    </FormDialog>
+  );
 }
 
 function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentRef }) {

@@ -1,14 +1,20 @@
 // Sends a user's acts to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
-import type { ActionReply, LimitRow } from '../../../core/page/page-api.ts';
+import type { ActionReply, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { refresh } from '../data/polled.ts';
 import { send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';
 import type { AgentRef } from '../parts/link.tsx';
 
 /** An action that needs no further input. `title` describes it in full, and `verb` labels its button. */
-export type Act = { readonly title: string; readonly verb: string; readonly change: WriteRequest };
+export type Act = {
+  readonly title: string;
+  readonly verb: string;
+  readonly change: WriteRequest;
+  /** The request that it answers. The dialog for the code repeats it, because it covers the request's line. */
+  readonly request?: Pick<Blocked, 'sentence' | 'toolArguments'>;
+};
 
 export type OpenDialog =
   | { readonly kind: 'stop'; readonly agent: AgentRef }

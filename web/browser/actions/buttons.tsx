@@ -27,8 +27,8 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   const title = `${verb} ${asks === null ? 'the tool call of' : 'more for'} ${who}`;
   return (
     <>
-      <ActionButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false) }} />
-      <ActionButton act={{ title, verb, change: answer(true) }} class="button main" />
+      <ActionButton act={{ title: `Deny ${who}`, verb: 'Deny', change: answer(false), request: blocked }} />
+      <ActionButton act={{ title, verb, change: answer(true), request: blocked }} class="button main" />
     </>
   );
 }

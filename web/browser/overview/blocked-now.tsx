@@ -5,6 +5,7 @@ import { BlockedButtons, StopButton, whoIsBlocked } from '../actions/buttons.tsx
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
+import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { counted } from '../words/amounts.ts';
 import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
 import { clockTime, duration } from '../words/times.ts';
@@ -52,7 +53,10 @@ function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
         <Who blocked={blocked} />
         <span class="state">{blockedWords(blocked)}</span>
       </div>
-      <p class="says">{blocked.sentence}</p>
+      <div class="says">
+        <p>{blocked.sentence}</p>
+        <ToolArguments text={blocked.toolArguments} />
+      </div>
       <When blocked={blocked} />
       <div class="do">
         <BlockedButtons blocked={blocked} />

@@ -11,6 +11,7 @@ import { Fact, GuessNote, LimitName, LimitUse, Usd } from '../parts/figures.tsx'
 import { type AgentRef, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
+import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { counted, whole } from '../words/amounts.ts';
 import { blockedWords, STATE_WORDS } from '../words/limits.ts';
 import { clockTime, monthOf } from '../words/times.ts';
@@ -79,6 +80,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
         {blocked ? blockedWords(blocked) : STATE_WORDS[state ?? 'idle']} · namespace {agent.namespace}
       </p>
       <p class="why">{agent.sentence}</p>
+      <ToolArguments text={blocked?.toolArguments} />
       {blocked?.mayAct && blocked.count > 1 && (
         <p class="why quiet">This holds for {counted(blocked.count, 'agent')}, and so does your answer.</p>
       )}

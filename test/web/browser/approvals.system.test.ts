@@ -1,0 +1,53 @@
+// What a person sees before they allow a tool call.
+
+import { expect, it } from 'vitest';
+import { showCall } from '../../../core/approvals/shown-call.ts';
+import { PHONE } from './chromium.ts';
+import { paymentScene } from './scenes.ts';
+import { flawsOf, shows } from './screen.ts';
+import { ACCESS } from './stage.ts';
+import { useStages } from './staged.ts';
+
+const open = useStages();
+
+it('the arguments are shown beside each Allow button, with every cut marked and markup as text', async () => {
+  const args = { amount: 48_000.5, memo: 'x'.repeat(100_000), to: '<img src=x onerror=alert(1)>\u202e' };
+  const shown = showCall('POST /pay', args) ?? '';
+  const { page, visit } = await open(paymentScene(shown), { access: ACCESS.code, viewport: PHONE });
+  const expectShownIn = async (selector: string): Promise<void> => {
+    await shows(page.locator(selector), 'also covers what is marked [CUT] or [ROUNDED]');
+    expect(await page.locator(`${selector} .arguments`).innerText()).toBe(shown);
+    expect(await flawsOf(page)).toEqual([]);
+  };
+  await visit();
+  await expectShownIn('.blocked');
+  await page.locator('.blocked').getByRole('link', { name: 'payer' }).click();
+  await expectShownIn('.panel');
+  await page.locator('.panel').getByRole('button', { name: 'Allow the tool call' }).click();
+  await expectShownIn('.ask');
+  expect(await page.locator('img').count()).toBe(0);
+});
+
+it('right-to-left text does not move an amount to another argument', async () => {
+  const { page, visit } = await open(paymentScene('{"א":1,"ב":9000,"ג":2}'));
+  await visit();
+  await shows(page.locator('.arguments'), '9000');
+  const lefts = await page.evaluate<number[]>(`(() => {
+    const [walker, lefts] = [document.createTreeWalker(document.querySelector('.arguments'), 4), []];
+    while (walker.nextNode())
+      for (let at = 0; at < walker.currentNode.length; at++) {
+        const range = new Range();
+        range.setStart(walker.currentNode, at);
+        range.setEnd(walker.currentNode, at + 1);
+        lefts.push(range.getBoundingClientRect().left);
+      }
+    return lefts;
+  })()`);
+  expect(lefts).toEqual(lefts.toSorted((a, b) => a - b));
+});
+
+it('a request without arguments says that they are unknown', async () => {
+  const { page, visit } = await open(paymentScene(''));
+  await visit();
+  await shows(page.locator('.asks'), /The arguments of this call are not available.* Deny Allow$/);
+});

@@ -1,0 +1,28 @@
+// The arguments of a tool call that waits for approval. An agent wrote them, so they are only ever text.
+
+import { Fragment } from 'preact';
+
+/** Splits before and after each quotation mark. */
+const AT_QUOTES = /(")/;
+
+/** `text`: see `Blocked.toolArguments`. It is never shortened here. */
+export function ToolArguments({ text }: { readonly text: string | null | undefined }) {
+  if (text === null || text === undefined) return null;
+  if (text === '') return <p class="caveat">The arguments of this call are not available.</p>;
+  return (
+    <>
+      <code class="arguments" dir="ltr">
+        {text.split(AT_QUOTES).map((piece, at) => (
+          // Without isolation, right-to-left text would swap the numbers and names around it.
+          <Fragment key={at}>
+            {/[^ -~]/.test(piece) ? <bdi dir="ltr">{piece}</bdi> : piece}
+            {piece.endsWith(',') && <wbr />}
+          </Fragment>
+        ))}
+      </code>
+      {/\[(CUT|ROUNDED): /.test(text) && (
+        <p class="caveat">An approval also covers what is marked [CUT] or [ROUNDED].</p>
+      )}
+    </>
+  );
+}
