@@ -1,5 +1,6 @@
 // What each agent spent lately, for `flyball usage` without flags.
 
+import { toCachedShare } from '../../core/history/cache-usage.ts';
 import type { UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { Span } from '../../core/history/usage-history.ts';
@@ -9,7 +10,7 @@ import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { toDollars } from '../terminal/dollars.ts';
 import { tableLines } from '../terminal/table.ts';
-import { describeSubscriptions } from '../terminal/usage-table.ts';
+import { describeCacheLoss, describeSubscriptions } from '../terminal/usage-table.ts';
 import type { HistorySource } from './history-source.ts';
 import { totalOf } from './show-history.ts';
 
@@ -31,16 +32,21 @@ export async function describeRecentSpending(
   const week = toReport(ofWeek, ['agent'], now.timeZone);
   const rows = week.slice(0, MAX_AGENTS).map(({ values: [agent = ''], amounts }) => {
     const own = today.filter(({ values }) => values[0] === agent);
-    return [agent, toCell(totalOf(own)), toCell(amounts)];
+    return [agent, toCell(totalOf(own)), toCell(amounts), toCachedShare(amounts)];
   });
   const total = totalOf(week);
-  if (week.length > 1) rows.push(['total', toCell(totalOf(today)), toCell(total)]);
+  if (week.length > 1) rows.push(['total', toCell(totalOf(today)), toCell(total), toCachedShare(total)]);
   const notes = [
     ...(week.length > MAX_AGENTS ? [`The total covers all ${week.length} agents.`] : []),
     ...(total.guessedMicros > 0 ? [toGuessNote(toDollars(total.guessedMicros))] : []),
+    ...describeCacheLoss(total),
     ...describeSubscriptions(ofWeek),
   ];
-  const table = tableLines({ head: ['agent', 'spent today', 'last 7 days'], words: 1 }, rows, style);
+  const table = tableLines(
+    { head: ['agent', 'spent today', 'last 7 days', 'cached input'], words: 1 },
+    rows,
+    style,
+  );
   return `\n${[...table, ...notes.flatMap((note) => wrapLine(note, style.columns))].join('\n')}\n`;
 }
 

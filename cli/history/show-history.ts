@@ -3,7 +3,8 @@
 import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import { CUSTOM_COLUMNS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
+import { toCachedShare } from '../../core/history/cache-usage.ts';
+import { CACHE_AMOUNTS, CUSTOM_COLUMNS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
@@ -14,7 +15,7 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from '../terminal/table.ts';
-import { describeSubscriptions, nameModels } from '../terminal/usage-table.ts';
+import { describeCacheLoss, describeSubscriptions, nameModels } from '../terminal/usage-table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
 import type { UsageRequest } from './history-flags.ts';
@@ -68,7 +69,9 @@ export async function showHistory(
     const time = describeSpan(request, now);
     const style = outStyle(terminal);
     const byUpstream = await source.query({ ...query, by: ['upstream'] });
-    const notes = describeSubscriptions(byUpstream).flatMap((note) => wrapLine(note, style.columns));
+    const notes = [...describeCacheLoss(totalOf(rows)), ...describeSubscriptions(byUpstream)].flatMap(
+      (note) => wrapLine(note, style.columns),
+    );
     terminal.out(
       rows.length === 0
         ? toNothing(source, time)
@@ -115,8 +118,14 @@ function toCsvCells({ values, amounts }: ReportRow): string[] {
 }
 
 function toTableCells({ values, amounts }: ReportRow): string[] {
-  const { usd, ...counts } = toFigures(amounts);
-  return [...values, ...Object.values(counts).map(String), markGuess(usd, amounts.guessedMicros)];
+  const { outputTokens, usd, ...counts } = toFigures(amounts);
+  return [
+    ...values,
+    ...Object.values(counts).map(String),
+    toCachedShare(amounts),
+    String(outputTokens),
+    markGuess(usd, amounts.guessedMicros),
+  ];
 }
 
 /** The sum of all rows. */
@@ -133,6 +142,7 @@ function toJson(
     ...toFigures(amounts),
     spendMicros: amounts.spendMicros,
     guessedMicros: amounts.guessedMicros,
+    ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, amounts[name]])),
   });
   const report = {
     from: toTimestamp(span.fromMs),
@@ -181,7 +191,8 @@ function toTable(
   style: OutputStyle,
 ): string {
   const total = { values: groups.map((_, at) => (at === 0 ? 'total' : '')), amounts: totalOf(rows) };
-  const head = [...groups, ...Object.values(TITLES)];
+  const { outputTokens, usd, ...counts } = TITLES;
+  const head = [...groups, ...Object.values(counts), 'cached', outputTokens, usd];
   const isShown = (_: string, at: number): boolean =>
     head[at] !== TITLES.askedTools || total.amounts.askedTools > 0;
   const shown = [...rows.slice(0, MAX_TABLE_ROWS), ...(rows.length > 1 ? [total] : [])];

@@ -21,6 +21,7 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { toDollars } from '../terminal/dollars.ts';
 import { tableLines } from '../terminal/table.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
 import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-source.ts';
@@ -202,7 +203,8 @@ function render(budgets: readonly UseRecord[], style: OutputStyle): string {
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
   const rows = budgets.map((record) => {
     const { name, unit } = partsOfRule(record.ruleId);
-    const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
+    const amountOf = (steps: number): string =>
+      unit === 'USD' ? toDollars(steps) : String(unit === undefined ? steps : toAmountOf(unit, steps));
     const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
     const endMs = idleEnd?.atMs ?? periodEndMs;
     const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'forever';

@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
+import { CACHE_AMOUNTS } from '../../core/history/hour-sum.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import {
   agentUrl,
@@ -219,7 +220,7 @@ function growthOf(now = 0, before = 0): number | undefined {
 
 /** Subtracts earlier totals from the current ones. */
 function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
-  return rows.flatMap((row) => {
+  return rows.flatMap((row): UsageRow[] => {
     const past = earlier.find(
       ({ upstream, subject }) => upstream === row.upstream && subject === row.subject,
     );
@@ -243,6 +244,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       spendMicros: row.spendMicros - past.spendMicros,
       estimatedCalls: growthOf(row.estimatedCalls, past.estimatedCalls),
       guessedMicros: growthOf(row.guessedMicros, past.guessedMicros),
+      ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, growthOf(row[name], past[name])])),
     };
     return left.admitted + left.refused + left.inputTokens + left.outputTokens > 0 ? [left] : [];
   });

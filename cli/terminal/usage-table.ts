@@ -2,22 +2,33 @@
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
+import { type CacheAmounts, toCachedShare } from '../../core/history/cache-usage.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
+import { toDollars } from './dollars.ts';
 import { tableLines } from './table.ts';
 
-type Column = { readonly title: string; textOf(row: UsageSum): string };
+type Column = { readonly title: string; textOf(row: UsageSum): string; isShown?(total: UsageSum): boolean };
 
 const NUMBERS: readonly Column[] = [
   { title: 'calls', textOf: (row) => String(row.admitted) },
   { title: 'held', textOf: (row) => String(row.held) },
   { title: 'denied', textOf: (row) => String(row.refused) },
-  { title: 'would deny', textOf: (row) => String(row.wouldRefuse) },
+  {
+    title: 'would deny',
+    textOf: (row) => String(row.wouldRefuse),
+    isShown: (total) => total.wouldRefuse > 0,
+  },
   { title: 'input tokens', textOf: (row) => markEstimate(row, String(row.inputTokens)) },
+  {
+    title: 'cached',
+    textOf: toCachedShare,
+    isShown: (total) => Boolean(total.cacheReadTokens || total.cacheLostMicros),
+  },
   { title: 'output tokens', textOf: (row) => markEstimate(row, String(row.outputTokens)) },
   { title: 'USD', textOf: spendText },
 ];
@@ -61,6 +72,14 @@ export function describeSubscriptions(
   });
 }
 
+/** The footnote for the dollars that repeated cache misses cost; none if there are no such dollars. */
+export function describeCacheLoss({ cacheLostMicros }: CacheAmounts): string[] {
+  if (!cacheLostMicros) return [];
+  return [
+    `Repeated prompt cache misses cost about ${toDollars(cacheLostMicros)}: see docs/guides/usage-and-web-ui.md#the-prompt-cache`,
+  ];
+}
+
 /** The distinct names for a footnote, or their count if there are many. */
 export function nameModels(models: readonly string[]): string {
   const names = [...new Set(models)];
@@ -78,14 +97,14 @@ function describeEstimates({ estimatedCalls }: UsageSum): string[] {
 }
 
 /**
- * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials and for the
- * last denial appear only if they have values. Ends with a line break.
+ * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials, for cached
+ * input and for the last denial appear only if they have values. Ends with a line break.
  */
 export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
   if (rows.length === 0) return 'No calls were made through flyball.\n';
-  const hasShadow = rows.some(({ wouldRefuse }) => wouldRefuse > 0);
+  const total = sumUsage(rows);
   const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
-  const numbers = NUMBERS.filter(({ title }) => hasShadow || title !== 'would deny');
+  const numbers = NUMBERS.filter(({ isShown }) => isShown?.(total) ?? true);
   const lastWords = hasDenial ? LAST_WORDS : [];
   const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row));
   const cells = rows.map((row) => [
@@ -93,7 +112,6 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
     ...numbersOf(row),
     ...(hasDenial ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
   ]);
-  const total = sumUsage(rows);
   if (rows.length > 1) cells.push(['total', '', '', ...numbersOf(total), ...lastWords.map(() => '')]);
   const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
   const hasModelTools = rows.length > 1 && rows.some(({ fromModel }) => fromModel);
@@ -101,6 +119,7 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
     ...(hasModelTools ? [TOTAL_NOTE] : []),
     ...describeEstimates(total),
     ...describeGuesses(rows, total),
+    ...describeCacheLoss(total),
     ...describeSubscriptions(rows),
   ];
   const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);

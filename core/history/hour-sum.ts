@@ -19,6 +19,9 @@ export function toOthers(value: string): string {
   return value === '' ? '' : OTHERS;
 }
 
+/** The amounts about the prompt cache. Earlier versions recorded none, so all their input is of unknown origin. */
+export const CACHE_AMOUNTS = ['cacheReadTokens', 'cacheUnknownTokens', 'cacheLostMicros'] as const;
+
 /**
  * What is summed, all in whole numbers.
  *
@@ -29,6 +32,9 @@ export function toOthers(value: string): string {
  * - inputTokens: includes cached tokens.
  * - spendMicros: millionths of a dollar.
  * - guessedMicros: the part of those whose price was a guess when the call was made.
+ * - cacheReadTokens: the part of inputTokens that was read from a prompt cache.
+ * - cacheUnknownTokens: the part of inputTokens for which that is not known.
+ * - cacheLostMicros: the part of spendMicros that repeated cache misses caused.
  */
 export const AMOUNTS = [
   'calls',
@@ -39,6 +45,7 @@ export const AMOUNTS = [
   'outputTokens',
   'spendMicros',
   'guessedMicros',
+  ...CACHE_AMOUNTS,
 ] as const;
 export type UsageAmounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
 
@@ -59,6 +66,9 @@ export const NO_AMOUNTS: UsageAmounts = {
   outputTokens: 0,
   spendMicros: 0,
   guessedMicros: 0,
+  cacheReadTokens: 0,
+  cacheUnknownTokens: 0,
+  cacheLostMicros: 0,
 };
 
 /** The total of all these amounts. */

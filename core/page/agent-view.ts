@@ -1,6 +1,8 @@
 // The view of one agent: its state, its usage today, and the actions about it.
 
 import { UNKNOWN } from '../call/call.ts';
+import { toCachedShare } from '../history/cache-usage.ts';
+import { sumAmounts } from '../history/hour-sum.ts';
 import type { HistoryRow } from '../history/usage-history.ts';
 import { hasWildcard } from '../policy/value/glob.ts';
 import { toActionRows } from './activity.ts';
@@ -32,12 +34,14 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
   const cause = findOwnCause(tally, scene);
   const blocked = cause === undefined ? null : toBlocked(cause, context);
   const decisions = scene.agents.get(toNameKey(namespace, name))?.decisions ?? [];
+  const total = sumAmounts(parts.model);
   return {
     ...row,
     blocked,
     sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '',
     mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
     limits: scene.limitsOf(namespace, name).slice(0, MAX_LINES),
+    cache: { share: toCachedShare(total), lost: total.cacheLostMicros },
     models: toParts(parts, 'model'),
     tools: toParts(parts, 'tool'),
     sessions: toParts(parts, 'session'),
@@ -76,6 +80,7 @@ function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
       today: row.spendMicros,
       calls: row.calls + (by === 'tool' ? row.askedTools : 0),
       guessed: row.guessedMicros || undefined,
+      cached: toCachedShare(row),
     }))
     .filter(({ name }) => name !== UNKNOWN)
     .sort((a, b) => b.today - a.today || b.calls - a.calls || (a.name < b.name ? -1 : 1))

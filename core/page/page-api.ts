@@ -196,6 +196,8 @@ export type PartRow = {
   readonly calls: number;
   /** The part of `today` whose price is a guess. Absent if there is none. */
   readonly guessed?: number | undefined;
+  /** The share of cached input, as `toCachedShare` words it. */
+  readonly cached: string;
 };
 
 /** `GET agents/NAME?namespace=`. */
@@ -204,6 +206,8 @@ export type AgentReply = SpendRow & {
   readonly blocked: Blocked | null;
   readonly mayStop: boolean;
   readonly limits: readonly LimitRow[];
+  /** Today's share of cached input, and the part of `today` that repeated cache misses caused. */
+  readonly cache: { readonly share: string; readonly lost: number };
   readonly models: readonly PartRow[];
   readonly tools: readonly PartRow[];
   readonly sessions: readonly PartRow[];

@@ -269,8 +269,11 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
   if (isMap(body) && body.outcome === 'invalid')
     throw new Problem('INVALID', `${from?.origin ?? 'it'} keeps no usage by label, claim or tag: upgrade it`);
-  // Earlier versions do not send `guessedMicros`.
-  const rows = Array.isArray(body) ? body.map((row) => ({ guessedMicros: 0, ...row })) : undefined;
+  // Earlier versions do not send these amounts.
+  const absent = { guessedMicros: 0, cacheReadTokens: 0, cacheLostMicros: 0 };
+  const rows = Array.isArray(body)
+    ? body.map((row) => ({ ...absent, cacheUnknownTokens: row?.inputTokens, ...row }))
+    : undefined;
   return rows?.every(isRow)
     ? rows
     : fail(`${from?.origin ?? 'it'} did not answer with usage data: is it flyball?`);

@@ -1,8 +1,9 @@
-// The tables of the usage history, in format 3 of docs/reference/compatibility.md, and the statements on them.
+// The tables of the usage history, in format 4 of docs/reference/compatibility.md, and the statements on them.
 
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import {
   AMOUNTS,
+  CACHE_AMOUNTS,
   CUSTOM_COLUMNS,
   DIMENSIONS,
   type Dimension,
@@ -23,10 +24,15 @@ const SUM_TABLE = `
     PRIMARY KEY (${KEY})
   ) STRICT, WITHOUT ROWID;`;
 
-/** Reads a format that lacks these columns. The primary key differs, so the migration copies the table. */
+/** The SQL expression that stands for a column in a format without it. */
+function defaultOf(name: string): string {
+  if (name === 'cacheUnknownTokens') return 'inputTokens';
+  return AMOUNTS.some((amount) => amount === name) ? '0.0' : "''";
+}
+
+/** Reads a format that lacks these columns. The primary key may differ, so the migration copies the table. */
 function lacking(missing: readonly string[]): EarlierFormat {
-  const empty = (name: string): string => `${name === 'guessedMicros' ? '0.0' : "''"} AS ${name}`;
-  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? empty(name) : name))}`;
+  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? `${defaultOf(name)} AS ${name}` : name))}`;
   return {
     migration: `ALTER TABLE hour_sum RENAME TO earlier; ${SUM_TABLE}
       INSERT INTO hour_sum ${select} FROM earlier; DROP TABLE earlier;`,
@@ -38,10 +44,14 @@ function lacking(missing: readonly string[]): EarlierFormat {
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh"
   applicationId: 0x46_6c_79_68,
-  version: 3,
+  version: 4,
   schema: `${SUM_TABLE}
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
-  earlier: { 1: lacking([...CUSTOM_COLUMNS, 'guessedMicros']), 2: lacking(CUSTOM_COLUMNS) },
+  earlier: {
+    1: lacking([...CACHE_AMOUNTS, ...CUSTOM_COLUMNS, 'guessedMicros']),
+    2: lacking([...CACHE_AMOUNTS, ...CUSTOM_COLUMNS]),
+    3: lacking(CACHE_AMOUNTS),
+  },
 };
 
 /**

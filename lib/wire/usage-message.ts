@@ -4,12 +4,14 @@ import { MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
 import { parseColumn, toColumns } from '../../core/history/custom-columns.ts';
 import {
+  CACHE_AMOUNTS,
   CUSTOM_COLUMNS,
   type CustomColumn,
   HOUR_MS,
   type HourSum,
   NO_AMOUNTS,
   OTHERS,
+  type UsageAmounts,
 } from '../../core/history/hour-sum.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
@@ -25,7 +27,7 @@ const STEP_ROWS = 500;
 /** A sidecar's sums keep their hours if it is disconnected for at most this long. */
 export const MAX_AGE_MS = 7 * DAY_MS;
 
-/** A row on the wire is its hour, then NAMED, then COUNTED, then CUSTOM_COLUMNS if it has any. The namespace is not sent. */
+/** A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS and CACHE_AMOUNTS. The namespace is not sent. */
 const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 const COUNTED = [
   'calls',
@@ -73,13 +75,14 @@ export function* toUsageMessageInSteps(
 }
 
 function toRow(sum: HourSum): (string | number)[] {
-  const amounts = COUNTED.map((name) => Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER));
-  const custom = CUSTOM_COLUMNS.map((name) => sum[name]);
+  const toWhole = (name: keyof UsageAmounts): number =>
+    Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER);
   return [
     sum.hourMs / HOUR_MS,
     ...NAMED.map((name) => sum[name]),
-    ...amounts,
-    ...(custom.some(Boolean) ? custom : []),
+    ...COUNTED.map(toWhole),
+    ...CUSTOM_COLUMNS.map((name) => sum[name]),
+    ...CACHE_AMOUNTS.map(toWhole),
   ];
 }
 
@@ -89,7 +92,7 @@ export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/** Ignores values that a later version appends to the row. The row of an earlier one ends before `guessedMicros`. */
+/** Ignores values that a later version appends to the row. An earlier one's may end after `spendMicros`. */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>
@@ -106,6 +109,9 @@ function readRow(row: unknown): HourSum {
   }
   for (const [at, name] of CUSTOM_COLUMNS.entries())
     sum[name] = readColumn(name, values[1 + NAMED.length + COUNTED.length + at]);
+  const cacheAt = 1 + NAMED.length + COUNTED.length + CUSTOM_COLUMNS.length;
+  if (values.length <= cacheAt) return { ...sum, cacheUnknownTokens: sum.inputTokens };
+  for (const [at, name] of CACHE_AMOUNTS.entries()) sum[name] = whole(cacheAt + at, name);
   return sum;
 }
 

@@ -12,7 +12,7 @@ import {
 
 type Column = Dimension | keyof UsageAmounts | 'hour';
 
-/** Empty CUSTOM_COLUMNS are left out. Earlier versions wrote none of them, and no `guessedMicros`. */
+/** Empty CUSTOM_COLUMNS are left out. Earlier versions wrote none of them, nor `guessedMicros` or CACHE_AMOUNTS. */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
   /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
@@ -70,5 +70,8 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     outputTokens: amount(columns.outputTokens, row),
     spendMicros: amount(columns.spendMicros, row),
     guessedMicros: amount(columns.guessedMicros, row),
+    cacheReadTokens: amount(columns.cacheReadTokens, row),
+    cacheUnknownTokens: amount(columns.cacheUnknownTokens ?? columns.inputTokens, row),
+    cacheLostMicros: amount(columns.cacheLostMicros, row),
   }));
 }

@@ -1,11 +1,12 @@
-// The usage history that version 0.2 stored, without `guessedMicros` and custom parts, still opens.
-// That version wrote `released/c1a7f773/`, which is never regenerated.
+// The usage history that earlier versions stored, without `guessedMicros`, custom parts or cached input, still opens.
+// Those versions wrote `released/`, which is never regenerated.
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished } from 'vitest';
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { toCachedShare } from '../../core/history/cache-usage.ts';
+import { HOUR_MS, sumAmounts } from '../../core/history/hour-sum.ts';
 import { openHistory } from '../../lib/history/sqlite-history.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { UsageIntake } from '../../operator/history/replica-history.ts';
@@ -55,6 +56,22 @@ it.each([
   ]);
 });
 
+it.each([
+  'c1a7f773',
+  '1e33acdf',
+])('the cached input in usage.db of %s is unknown, before and after its migration', async (commit) => {
+  const file = join(temporaryFolder(), 'usage.db');
+  copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
+  const history = openHistory(file);
+  onTestFinished(() => history.close());
+  const before = await history.query(TOTAL);
+  expect(before.map(toCachedShare)).toEqual(['unknown']);
+  await history.add([{ ...GUESSED, agent: 'new', inputTokens: 100, cacheReadTokens: 80 }]);
+  const byAgent = await history.query({ ...EVER, by: ['agent'] });
+  expect([sumAmounts(byAgent.filter(({ agent }) => agent !== 'new'))]).toEqual(before);
+  expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['~80 %']);
+});
+
 it('the history in etcd is whole, and takes guessed spend and labels', async () => {
   const store = createMemoryStore(createClock());
   const lines = readFileSync(released('usage-etcd.jsonl'), 'utf8').trimEnd().split('\n');
@@ -67,6 +84,7 @@ it('the history in etcd is whole, and takes guessed spend and labels', async () 
   expect(await history.query(TOTAL)).toMatchObject([
     { calls: 264, spendMicros: 1_310_000, guessedMicros: 0 },
   ]);
+  expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['unknown']);
   const intake = new UsageIntake(store, { wallMs: () => GUESSED.hourMs + HOUR_MS });
   intake.take({ namespace: 'default', instance: 'new' }, { seq: 1, sums: [GUESSED] }, () => undefined);
   await intake.write();

@@ -25,6 +25,11 @@ export class MemberTotals extends UsageTotals {
     this.#totalsOf(event[0])?.settled(...event);
   }
 
+  override lostToCache(...event: Parameters<UsageTotals['lostToCache']>): void {
+    super.lostToCache(...event);
+    this.#totalsOf(event[0])?.lostToCache(...event);
+  }
+
   rowsOf(user: string): UsageRow[] {
     return this.#byUser.get(user)?.rows() ?? [];
   }

@@ -5,7 +5,9 @@ import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
+import { toCacheAmounts } from '../../../core/history/cache-usage.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
+import { CACHE_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
@@ -54,7 +56,14 @@ export class CallHistory {
     const inputTokens = wholeInputTokens(usage);
     amounts.inputTokens += inputTokens;
     amounts.outputTokens += usage.outputTokens;
+    const cache = toCacheAmounts(usage, settled.estimated);
+    for (const name of CACHE_AMOUNTS) amounts[name] += cache[name] ?? 0;
     this.#agentOf(call.agent).minute.add(wallMs, 0, inputTokens + usage.outputTokens);
+  }
+
+  /** Marks this much of the settled spend as lost to cache misses. */
+  lostToCache(call: Call, micros: number, wallMs: number): void {
+    this.#amountsOf(call, wallMs).cacheLostMicros += micros;
   }
 
   /** Undefined for an agent that has made no call. */

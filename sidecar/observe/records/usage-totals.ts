@@ -5,12 +5,14 @@ import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
+import { type CacheAmounts, toCacheAmounts } from '../../../core/history/cache-usage.ts';
+import { CACHE_AMOUNTS } from '../../../core/history/hour-sum.ts';
 
 /**
  * What one agent did with one model or upstream. The fields are JSON keys of `GET /v1/usage`, in which `admitted` means
  * allowed and `refused` means denied.
  */
-export type UsageRow = {
+export type UsageRow = CacheAmounts & {
   readonly agent: string;
   readonly upstream: string;
   /** The model; for calls without one the tool. */
@@ -53,11 +55,12 @@ export type UsageSum = Pick<
   | 'spendMicros'
   | 'estimatedCalls'
   | 'guessedMicros'
+  | keyof CacheAmounts
 >;
 
 /** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
 export function sumUsage(rows: readonly UsageRow[]): UsageSum {
-  const sum = {
+  const sum: Writable<UsageSum> = {
     admitted: 0,
     held: 0,
     refused: 0,
@@ -78,6 +81,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     sum.spendMicros += row.spendMicros;
     estimatedCalls += row.estimatedCalls ?? 0;
     guessedMicros += row.guessedMicros ?? 0;
+    addCacheAmounts(sum, row);
   }
   return {
     ...sum,
@@ -86,7 +90,14 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   };
 }
 
-type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
+type Writable<Fields> = { -readonly [Key in keyof Fields]: Fields[Key] };
+
+/** An amount that is 0 stays absent. */
+function addCacheAmounts(sum: Writable<CacheAmounts>, more: CacheAmounts): void {
+  for (const name of CACHE_AMOUNTS) if (more[name]) sum[name] = (sum[name] ?? 0) + more[name];
+}
+
+type Mutable = Writable<UsageRow> & {
   refusals: Partial<Record<DenyClass, number>>;
 };
 
@@ -131,6 +142,7 @@ export class UsageTotals {
     if (usage !== undefined) {
       row.inputTokens += wholeInputTokens(usage);
       row.outputTokens += usage.outputTokens;
+      addCacheAmounts(row, toCacheAmounts(usage, isEstimated));
     }
     row.spendMicros += spendMicros ?? 0;
     if (isEstimated && (usage !== undefined || spendMicros))
@@ -141,6 +153,11 @@ export class UsageTotals {
   guessed(call: Call, micros: number): void {
     const row = this.#rowOf(call);
     row.guessedMicros = (row.guessedMicros ?? 0) + micros;
+  }
+
+  /** Marks this much of the settled spend as lost to cache misses. */
+  lostToCache(call: Call, cacheLostMicros: number): void {
+    addCacheAmounts(this.#rowOf(call), { cacheLostMicros });
   }
 
   /** All rows, by agent, upstream and subject. */

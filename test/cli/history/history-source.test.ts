@@ -28,10 +28,21 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   return new URL(`http://127.0.0.1:${server.port}`);
 }
 
-it('an earlier version, which sends no guessed spend, is understood', async () => {
-  const { guessedMicros: _, ...earlier } = { ...NO_AMOUNTS, agent: 'a', spendMicros: 7 };
+it('an earlier version, which sends neither guessed spend nor cached input, is understood', async () => {
+  const earlier = {
+    agent: 'a',
+    calls: 1,
+    held: 0,
+    denied: 0,
+    askedTools: 0,
+    inputTokens: 9,
+    outputTokens: 1,
+    spendMicros: 7,
+  };
   const url = await serve(async () => [earlier as HistoryRow]);
-  expect(await controlHistory(url).query(QUERY)).toEqual([{ ...earlier, guessedMicros: 0 }]);
+  expect(await controlHistory(url).query(QUERY)).toEqual([
+    { ...NO_AMOUNTS, ...earlier, cacheUnknownTokens: 9 },
+  ]);
 });
 
 it('a query for too many rows gets the hint to query less', async () => {

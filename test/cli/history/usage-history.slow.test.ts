@@ -70,9 +70,9 @@ describe('after runs that have ended, two of them at once', () => {
     const [title, , head, , ...rows] = out.trimEnd().split('\n');
     expect(title).toMatch(/^Usage from \d{4}-\d\d-\d\d until now \(.+\)$/);
     expect(head?.split(/\s{2,}/).join()).toBe(
-      'agent,model,user,calls,held,denied,input tokens,output tokens,USD',
+      'agent,model,user,calls,held,denied,input tokens,cached,output tokens,USD',
     );
-    expect(rows.map((row) => row.split(/\s+/).slice(0, -3).join(' '))).toEqual([
+    expect(rows.map((row) => row.split(/\s+/).slice(0, -5).join(' '))).toEqual([
       'coder gpt-5 sre 2 0 0',
       'coder gpt-5-mini lead 3 0 1',
       'mailer gpt-5-mini lead 1 0 0',
@@ -211,7 +211,7 @@ it.each([
   expect([code, err]).toEqual([2, expect.stringContaining(sentence)]);
 });
 
-it('spend at a guessed price is marked in the table, and has the last field of each export', async () => {
+it('spend at a guessed price is marked in the table, and has a field in each export', async () => {
   const history = openHistory(folder.pathOf('guessed/usage.db'));
   const hourMs = Date.now() - (Date.now() % 3_600_000);
   await history.add([
@@ -226,7 +226,7 @@ it('spend at a guessed price is marked in the table, and has the last field of e
   );
   expect(table.match(/~?0\.\d+$/gm)).toEqual(['~0.0009', '0.0001', '~0.001']);
   expect(table).toContain('~ includes $0.0004 at a guessed price for gpt-99: run flyball prices update');
-  expect(json).toMatch(/"spendMicros":1000,"guessedMicros":400}}$/m);
+  expect(json).toMatch(/"spendMicros":1000,"guessedMicros":400,[^{]*}}$/m);
   expect(csv).toMatch(/,usd,guessedUsd\r\ngpt-99,.*,0.0009,0.0004\r\n/);
   expect(focus).toMatch(/,x_OutputTokens,x_GuessedCost\r\n.*gpt-99.*,0.0004\r\n/);
 });

@@ -62,7 +62,9 @@ it('with --shared-state, serve and run spend one budget, and usage shows both', 
   expect((await flyball(['explain'], { env })).out).toContain('for agent editor');
   const shown = await until(usage, ({ out }) => out.includes('editor'));
   expect(shown.out).toMatch(/^default\/test\/all +all +3 +3 /m);
-  expect(shown.out).toMatch(/spent today +last 7 days\n.*\neditor .* \$0\.\d\d\ncoder .* \$0\.\d\d\ntotal /);
+  expect(shown.out).toMatch(
+    /spent today +last 7 days .*\n.*\neditor .* \$0\.\d\d .*\ncoder .* \$0\.\d\d .*\ntotal /,
+  );
   expect(shown.err + run.err + (await serving.stop()).err).not.toMatch(/--shared-state|not included/);
   expect(await (await serve('--shared-state')).ask()).toBe(429);
 });

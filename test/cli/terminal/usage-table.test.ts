@@ -24,6 +24,19 @@ describe('the usage table', () => {
     expect(renderUsageTable([ROW])).not.toContain('list-price');
   });
 
+  it('shows the share of cached input once a cache was read, and as unknown for estimates', () => {
+    const rows = [
+      { ...ROW, cacheReadTokens: 1_233 },
+      { ...ROW, cacheUnknownTokens: ROW.inputTokens },
+      ROW,
+      { ...ROW, inputTokens: 0 },
+    ];
+    const [head = '', , ...lines] = renderUsageTable(rows).trimEnd().split('\n');
+    const end = head.indexOf(' cached') + ' cached'.length;
+    const cells = lines.map((line) => line.slice(end - 'unknown'.length, end).trim());
+    expect(cells).toEqual(['99 %', 'unknown', '0 %', '', '~49 %']);
+  });
+
   it('has a column for every figure, words to the left and numbers to the right', () => {
     expect(renderUsageTable([ROW])).toBe(
       [

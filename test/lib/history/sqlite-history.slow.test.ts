@@ -179,9 +179,9 @@ it.each([
   ],
   ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 4, and this flyball reads 3',
+    'has format 5, and this flyball reads 4',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 4'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 5'),
   ],
 ])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
   const file = newFile();

@@ -57,6 +57,9 @@ export const anySum: fc.Arbitrary<HourSum> = fc
     inputTokens: fc.nat(1e9),
     spendMicros: fc.nat(2e9),
     guessedMicros: fc.nat(9),
+    cacheReadTokens: fc.nat(9),
+    cacheUnknownTokens: fc.nat(9),
+    cacheLostMicros: fc.nat(9),
   })
   .map(sumOf);
 

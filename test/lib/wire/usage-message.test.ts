@@ -32,13 +32,24 @@ describe('a report of usage', () => {
       outputTokens: 6,
       spendMicros: 7,
       guessedMicros: 3,
+      cacheReadTokens: 4,
+      cacheUnknownTokens: 1,
+      cacheLostMicros: 2,
     };
-    expect(read([[...ROW, '', '', '', 'later']])).toEqual([sum]);
-    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
+    const row = [...ROW, '', '', '', 4, 1, 2];
+    expect(read([[...row, 'later']])).toEqual([sum]);
+    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([row]));
   });
 
   it('of an earlier sidecar has no guessed spend', () => {
     expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
+  });
+
+  it.each([
+    [ROW],
+    [[...ROW, '', '', '']],
+  ])('of an earlier sidecar does not say what was cached (%#)', (row) => {
+    expect(read([row])).toMatchObject([{ inputTokens: 5, cacheReadTokens: 0, cacheUnknownTokens: 5 }]);
   });
 
   it('fits a message with all its amounts, after a month of the longest names', () => {
@@ -75,6 +86,7 @@ describe('a report of usage', () => {
     [[ROW.with(13, -1)], 'spendMicros is no whole number'],
     [[ROW.slice(0, -2)], 'spendMicros is no whole number'],
     [[ROW.with(14, -1)], 'guessedMicros is no whole number'],
+    [[[...ROW, '', '', '', 4, -1, 2]], 'cacheUnknownTokens is no whole number'],
     [[ROW.with(7, '1')], 'calls is no whole number'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
     [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],

@@ -26,6 +26,7 @@ const LIMITS: readonly Column<LimitRow>[] = [
 const PARTS: readonly Column<PartRow>[] = [
   ['Name', ({ name }) => <Name text={name} />],
   ['Calls', ({ calls }) => counted(calls, 'call'), 'num quiet narrow'],
+  ['Cached input', ({ cached }) => cached && `cached: ${cached}`, 'num quiet narrow'],
   ['Spent', ({ today, guessed }) => <Usd micros={today} guessed={guessed} />, 'num narrow'],
 ];
 const DECISIONS: readonly Column<Decision>[] = [
@@ -98,6 +99,12 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
         </Fact>
         <Fact name="Calls today">{whole(agent.calls)}</Fact>
         <Fact name="Denied today">{whole(agent.denied)}</Fact>
+        {agent.cache.share && <Fact name="Cached input today">{agent.cache.share}</Fact>}
+        {agent.cache.lost > 0 && (
+          <Fact name="Lost to cache misses today">
+            <Usd micros={agent.cache.lost} guessed={undefined} />
+          </Fact>
+        )}
       </dl>
       <GuessNote guessed={agent.guessed} />
     </>

@@ -270,8 +270,9 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
 
   /**
    * JSON, at most 1,000 rows in 256 KiB: [[hour since 1970, agent, user, session, tool, model, upstream, calls, held, denied, tool calls
-   * in responses, input tokens, output tokens, millionths of a dollar, those of them at a guessed price], ...]. Earlier
-   * sidecars leave the last value out.
+   * in responses, input tokens, output tokens, millionths of a dollar, those of them at a guessed price, labels, claims,
+   * tags, input tokens read from a cache, input tokens for which that is unknown, millionths of a dollar lost to cache
+   * misses], ...]. The rows of earlier sidecars end after the dollars, the guessed dollars or the tags.
    *
    * @generated from field: string sums = 2;
    */

@@ -1,0 +1,26 @@
+// How much input came from the providers' prompt caches, and what cache misses cost.
+
+import { wholeInputTokens } from '../call/counted-tokens.ts';
+import type { Usage } from '../call/usage.ts';
+import type { CACHE_AMOUNTS } from './hour-sum.ts';
+
+/** See `AMOUNTS`. An absent amount is 0. */
+export type CacheAmounts = { readonly [Name in (typeof CACHE_AMOUNTS)[number]]?: number | undefined };
+
+/** The tokens of one call. An estimate does not show what was cached. */
+export function toCacheAmounts(usage: Usage, isEstimated: boolean): CacheAmounts {
+  return isEstimated
+    ? { cacheUnknownTokens: wholeInputTokens(usage) }
+    : { cacheReadTokens: usage.cacheReadTokens };
+}
+
+/**
+ * The share of input that was read from a cache, rounded down: `83 %`. It is `~83 %` if only part of the input is
+ * known, `unknown` if none is, and '' without input.
+ */
+export function toCachedShare(amounts: CacheAmounts & { readonly inputTokens: number }): string {
+  const { inputTokens, cacheReadTokens = 0, cacheUnknownTokens = 0 } = amounts;
+  const knownTokens = inputTokens - cacheUnknownTokens;
+  if (knownTokens <= 0) return inputTokens === 0 ? '' : 'unknown';
+  return `${cacheUnknownTokens > 0 ? '~' : ''}${Math.floor((100 * cacheReadTokens) / knownTokens)} %`;
+}
