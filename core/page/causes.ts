@@ -17,6 +17,7 @@ export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
  * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
+ * `limits` has the key of each agent, and `limit` the one that the line is about.
  */
 export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAction }
@@ -24,11 +25,13 @@ export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly unti
       readonly state: 'asks';
       readonly requests: readonly [Approval, ...Approval[]];
       readonly limit: ShownLimit | undefined;
+      readonly limits: readonly ShownLimit[];
     }
   | {
       readonly state: 'denied';
       readonly denial: LimitedDecision;
       readonly limit: ShownLimit | undefined;
+      readonly limits: readonly ShownLimit[];
       readonly hasOneKey: boolean;
     }
 );
@@ -147,14 +150,17 @@ function findRequests(
   );
   return [...groupBy(open, groupOfRequest).values()].map((requests): BlockCause => {
     const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
-    const [{ budget, policy }] = requests;
-    const rule = budget && partsOfRule(budget.rule);
+    const keys = requests.map(({ budget, policy }) => {
+      const rule = budget && partsOfRule(budget.rule);
+      return rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key));
+    });
     return {
       state: 'asks',
       requests,
       agents: distinct(named.map(toNamed)),
       untilMs: Math.min(...requests.map(({ untilMs }) => untilMs)),
-      limit: rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key)),
+      limit: keys[0],
+      limits: keys.filter((each) => each !== undefined),
     };
   });
 }
@@ -179,6 +185,7 @@ function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
       denial,
       untilMs,
       limit,
+      limits: group.flatMap((each) => each.limit ?? []),
       hasOneKey: group.every((each) => each.limit === limit),
       agents: group.map(({ activity }) => toNamed(activity)),
     };

@@ -92,10 +92,9 @@ function findBudget({ limits, context }: Scene, spent: number): number | null {
   return quotas.length === 0 ? null : Math.min(...quotas);
 }
 
-function toNext({ limits, causes }: Scene): Overview['next'] {
-  const blocking = new Set(causes.map((cause) => (cause.state === 'stopped' ? undefined : cause.limit)));
+function toNext({ limits }: Scene): Overview['next'] {
   let next: Overview['next'] = null;
-  for (const { row, namespace } of limits.all.filter((limit) => !blocking.has(limit))) {
+  for (const { row, namespace } of limits.all) {
     const { usedUpAt: at, key, isShadow } = row;
     if (at === null || isShadow || (next !== null && next.at <= at)) continue;
     next = {

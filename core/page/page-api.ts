@@ -36,6 +36,8 @@ export type LimitRow = {
   readonly policy: string;
   readonly name: string;
   readonly key: Readonly<Record<string, string>>;
+  /** The parts of the limit's keys. `key` is empty while the limit is unused. */
+  readonly per: readonly string[];
   readonly unit: Unit;
   readonly used: number;
   /** Includes extra amounts that people have added. */
@@ -44,7 +46,9 @@ export type LimitRow = {
   readonly period: PeriodName | null;
   readonly windowSeconds: number;
   readonly isShadow: boolean;
-  /** When the budget is expected to be used up; null if it already is, if it will last, or if too little is known. */
+  /** Whether it blocks an agent now. A budget does as soon as the next call does not fit what is left. */
+  readonly isBlocking: boolean;
+  /** When the budget is expected to be used up; null if it is used up or blocks, will last, or too little is known. */
   readonly usedUpAt: string | null;
   /** Whether the viewer may add an extra amount. */
   readonly mayAdd: boolean;

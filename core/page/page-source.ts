@@ -5,14 +5,25 @@ import type { HistoryRecord } from '../budgets/write-off.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAction } from '../stops/stop-action.ts';
-import type { MostUsed } from '../view/limit-view.ts';
+import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 
 /** `silent`: sidecars that do not report. `behind`: connected, but not at the revision of the active policies. */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
+/** One limit for one key. Replicas of earlier versions send neither of the further fields. */
+export type PageLimit = KeyView & {
+  /** The key parts of the limit. Unlike `key`, an unused limit has them too. */
+  readonly per?: readonly string[];
+  /** For a budget: its recent spending, in the smallest steps of its unit. See `UseTrend`. */
+  readonly stepsPerMinute?: number;
+};
+
+/** See `MostUsed`. */
+export type PageLimits = { readonly limits: readonly PageLimit[]; readonly omittedKeys: number };
+
 /** The current state of limits, agents, stops and approvals, in all namespaces. */
-export type PageState = MostUsed & {
+export type PageState = PageLimits & {
   /** The revision of the active policies. */
   readonly revision: number;
   /** The custom key parts of the active policies. */

@@ -3,10 +3,10 @@
 import { matchesAny } from '../policy/value/glob.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import { type BlockCause, findCauses, limitOfDecision } from './causes.ts';
+import { addOutlook } from './limit-outlook.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
 import type { PageState, SidecarCounts } from './page-source.ts';
 import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
-import type { UseTrend } from './use-trend.ts';
 import { reaches, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 /** An agent counts as running for this long after its last call. */
@@ -24,12 +24,13 @@ export class Scene {
   readonly blocked = new Map<string, BlockCause>();
   readonly #inNamespace = new Map<string, number>();
 
-  constructor(state: PageState, context: ViewerContext, trend: UseTrend) {
+  constructor(state: PageState, context: ViewerContext) {
     const agents = state.agents.filter(({ namespace }) => reaches(context.shown, namespace));
     this.context = context;
     this.state = state;
-    this.limits = new ShownLimits({ limits: state.limits, agents }, context, trend);
+    this.limits = new ShownLimits(state.limits, context);
     this.causes = findCauses({ ...state, agents, limits: this.limits }, context);
+    addOutlook(this.limits.all, { causes: this.causes, agents }, context.wallMs);
     for (const each of agents) {
       this.agents.set(toNameKey(each.namespace, each.agent), each);
       this.#inNamespace.set(each.namespace, (this.#inNamespace.get(each.namespace) ?? 0) + 1);

@@ -173,16 +173,23 @@ export function toDecisionSentence(decision: LimitedDecision): string {
 }
 
 function toUsedUp(limit: Allowance, context: SentenceContext): string {
-  const left = limit.quota - (limit.used ?? limit.quota);
-  if (limit.period && left > limit.quota / 10)
-    return `The next call does not fit the ${describeAmount(limit.unit, left)} that is left of ${describeAllowance(limit)}.`;
   const parts = limit.per.filter((part) => part !== 'tenant');
-  if (parts.join() !== 'agent') {
-    const each = parts.length === 0 ? '' : `, for each ${parts.join(' and ')},`;
-    return `The limit of ${describeAllowance(limit)}${each} is used up.`;
-  }
+  const isOwn = parts.join() === 'agent';
+  const each = isOwn || parts.length === 0 ? '' : `, for each ${parts.join(' and ')}`;
+  const rest = describeRest(limit, context.isMany === true && parts.length > 0);
+  if (rest !== undefined) return `The next call does not fit ${rest} of ${describeAllowance(limit)}${each}.`;
+  if (!isOwn) return `The limit of ${describeAllowance(limit)}${each && `${each},`} is used up.`;
   const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'used';
   return `${context.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
+}
+
+/** What is left of a budget; undefined if nothing is. `differs`: each agent of the sentence has its own amount. */
+function describeRest(
+  { unit, period, quota, used = quota }: Allowance,
+  differs: boolean,
+): string | undefined {
+  if (!period || used >= quota) return undefined;
+  return differs ? 'what is left' : `the ${describeAmount(unit, quota - used)} that is left`;
 }
 
 /** `$25.00 for today`, `2M tokens per hour`. */

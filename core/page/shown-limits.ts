@@ -2,22 +2,20 @@
 
 import { isCustomPart } from '../call/custom-parts.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
-import { PERIODS, type Period, periodAt } from '../common/calendar.ts';
+import { PERIODS, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
-import type { KeyView } from '../view/limit-view.ts';
-import type { AgentActivity } from './agent-activity.ts';
 import type { LimitRow } from './page-api.ts';
-import type { PageState } from './page-source.ts';
-import { TREND_MS, type UseTrend } from './use-trend.ts';
-import { namespaceOfPolicy, reaches, sees, toIso, toNameKey, type ViewerContext } from './viewer-context.ts';
+import type { PageLimit } from './page-source.ts';
+import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type ShownLimit = {
-  readonly row: LimitRow;
-  readonly view: KeyView;
+  /** `addOutlook` completes it, once it is known who is blocked. */
+  row: LimitRow;
+  readonly view: PageLimit;
   /** The namespace whose usage it counts; undefined if that may be any namespace. */
   readonly namespace: string | undefined;
   /** For a budget: when its period ends. */
-  readonly endMs?: number;
+  readonly endMs: number | undefined;
 };
 
 /** The key parts that a decision contains, beside the custom ones. */
@@ -29,12 +27,13 @@ export class ShownLimits {
   readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
   readonly #byValue = new Map<string, ShownLimit[]>();
 
-  constructor(state: Pick<PageState, 'limits' | 'agents'>, context: ViewerContext, trend: UseTrend) {
-    const expect = createExpectation(state.agents, context, trend);
-    this.all = state.limits
+  constructor(views: readonly PageLimit[], context: ViewerContext) {
+    const endOf = createPeriodEnds(context.wallMs);
+    this.all = views
       .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
       .filter(({ namespace }) => sees(context, namespace))
-      .map((found) => expect({ ...found, row: toRow(found.view, context) }))
+      .map((found) => ({ ...found, row: toRow(found.view, context) }))
+      .map((found) => ({ ...found, endMs: endOf(found.row, found.view) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
     for (const limit of this.all) this.#index(limit);
   }
@@ -89,11 +88,11 @@ export function isCommon({ key, used }: LimitRow): boolean {
 }
 
 /** Whether the limit counts calls of every agent, kind, model and tool. */
-export function countsAll({ match }: KeyView): boolean {
+export function countsAll({ match }: PageLimit): boolean {
   return Object.values(match).every((value) => value === undefined);
 }
 
-function toRow(view: KeyView, { acts, toId }: ViewerContext): LimitRow {
+function toRow(view: PageLimit, { acts, toId }: ViewerContext): LimitRow {
   const { policy, limit: name, key, windowSeconds } = view;
   const unit = UNITS.find((known) => known === view.unit) ?? 'Requests';
   const period = PERIODS.find((known) => known === view.period) ?? null;
@@ -107,10 +106,12 @@ function toRow(view: KeyView, { acts, toId }: ViewerContext): LimitRow {
     policy,
     name,
     key,
+    per: view.per ?? Object.keys(key),
     unit,
     period,
     windowSeconds,
     isShadow,
+    isBlocking: false,
     usedUpAt: null,
     // A rate with a burst is shown by its rate, with the used fraction of its bucket.
     ...(period === null && quota > 0
@@ -125,22 +126,11 @@ export function toSteps(unit: Unit, amount: number | string): number {
   return Math.round(Number(amount) / Number(toAmountOf(unit, 1)));
 }
 
-/** Sets `endMs` of a budget, and `usedUpAt` if its agents have called recently. */
-function createExpectation(agents: readonly AgentActivity[], { wallMs }: ViewerContext, trend: UseTrend) {
-  const active = new Set<string>();
-  for (const { namespace, agent, lastAllowedMs } of agents)
-    if (lastAllowedMs > wallMs - TREND_MS)
-      for (const each of [namespace, '']) active.add(toNameKey(each, agent)).add(toNameKey(each, ''));
-  const periods = new Map<string, Period>();
-  return (limit: ShownLimit): ShownLimit => {
-    const { row, view, namespace = '' } = limit;
-    const { timeZone = 'UTC' } = view;
-    const { period, id, used, quota } = row;
-    if (period === null) return limit;
-    const span = periods.getOrInsertComputed(period + timeZone, () => periodAt({ period, timeZone }, wallMs));
-    const endMs = trend.usedUpMs(id, { atMs: wallMs, used, quota }, span);
-    const isUsed = active.has(toNameKey(namespace, row.key.agent ?? ''));
-    const usedUpAt = endMs !== undefined && isUsed ? toIso(endMs) : null;
-    return { ...limit, row: { ...row, usedUpAt }, endMs: span.endMs };
-  };
+/** When the period of a budget ends; undefined for other limits. */
+function createPeriodEnds(wallMs: number): (row: LimitRow, view: PageLimit) => number | undefined {
+  const ends = new Map<string, number>();
+  return ({ period }, { timeZone = 'UTC' }) =>
+    period === null
+      ? undefined
+      : ends.getOrInsertComputed(period + timeZone, () => periodAt({ period, timeZone }, wallMs).endMs);
 }

@@ -1,41 +1,88 @@
-// Predicts when a budget will be used up at its recent rate of spending.
+// Measures how fast budgets are being spent, from samples of their usage. The process that keeps a budget samples it,
+// whether or not anybody looks at the web UI.
 
-import { BoundedMap } from '../common/bounded-map.ts';
-import type { Period } from '../common/calendar.ts';
+import { type LimitEntry, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
+import type { KeyStanding } from '../view/standing.ts';
+import type { PageLimit, PageLimits } from './page-source.ts';
 
-/** The shortest time from which a trend is derived. */
-export const TREND_MS = 15 * 60_000;
+/** The interval between the samples of one key. */
+export const SAMPLE_MS = 10_000;
 
-const SAMPLE_MS = 60_000;
-const MAX_KEYS = 2_000;
+const MINUTE_MS = 60_000;
+const TREND_MS = 15 * MINUTE_MS;
 
-type Sample = { readonly atMs: number; readonly used: number };
-type PeriodSamples = { readonly startMs: number; readonly samples: Sample[] };
+type Sample = { readonly atMs: number; readonly spent: number };
 
-/** Keeps one usage sample a minute for each key. The start of a period is a sample too, with usage 0. */
+/** Keeps 15 minutes of samples for the keys that a view shows, which bounds its memory. */
 export class UseTrend {
-  readonly #samples = new BoundedMap<PeriodSamples>(MAX_KEYS);
+  #samples = new Map<string, Sample[]>();
+  /** For each rule of which the last read saw every key: since when every read has. */
+  #completeSinceMs = new Map<string, number>();
+  #lastReadMs = 0;
 
-  /**
-   * Extrapolates from the newest sample that is 15 minutes old. Undefined without one, or if the budget is used up or
-   * will last.
-   */
-  usedUpMs(id: string, now: Sample & { readonly quota: number }, period: Period): number | undefined {
-    const samples = this.#samplesOf(id, period);
-    const { atMs, used, quota } = now;
-    if (atMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= SAMPLE_MS) samples.push({ atMs, used });
-    while ((samples[1]?.atMs ?? atMs) <= atMs - TREND_MS) samples.shift();
-    const [first = now] = samples;
-    if (atMs - first.atMs < TREND_MS || used <= first.used || used >= quota) return undefined;
-    const endMs = atMs + ((quota - used) * (atMs - first.atMs)) / (used - first.used);
-    return endMs < period.endMs ? Math.ceil(endMs / SAMPLE_MS) * SAMPLE_MS : undefined;
+  /** The most used limits, each budget with its pace. Call it at least every `SAMPLE_MS`, with monotonic time. */
+  read(source: LimitsSource, nowMs: number): PageLimits {
+    const { entries, omittedKeys } = selectMostUsed(source);
+    const kept = new Map<string, Sample[]>();
+    const limits = entries.map((each): PageLimit => {
+      const { rule, entry } = each;
+      const view = { ...toKeyView(each), per: rule.per };
+      if (entry?.budget === undefined) return view;
+      const id = JSON.stringify([rule.id, entry.trust, entry.verifiedUser, entry.key]);
+      const now = { atMs: nowMs, spent: spentOf(entry) };
+      const samples = withSample(this.#samples.get(id) ?? this.#beforeFirstCall(each), now);
+      kept.set(id, samples);
+      return { ...view, stepsPerMinute: paceOf(samples, now, entry.standing.remaining) };
+    });
+    const complete = omittedKeys === 0 ? source.rules : [];
+    this.#completeSinceMs = new Map(complete.map(({ id }) => [id, this.#completeSinceMs.get(id) ?? nowMs]));
+    this.#samples = kept;
+    this.#lastReadMs = nowMs;
+    return { limits, omittedKeys };
   }
 
-  #samplesOf(id: string, { startMs }: Period): Sample[] {
-    const known = this.#samples.get(id);
-    const first = Number.isFinite(startMs) ? [{ atMs: startMs, used: 0 }] : [];
-    const kept = known?.startMs === startMs ? known : { startMs, samples: first };
-    this.#samples.setNewest(id, kept);
-    return kept.samples;
+  /** A key that is new under a known rule had spent nothing. Of any other new key the past is unknown. */
+  #beforeFirstCall({ rule }: LimitEntry): Sample[] {
+    const sinceMs = this.#completeSinceMs.get(rule.id);
+    if (sinceMs === undefined) return [];
+    const times = [
+      Math.max(sinceMs, this.#lastReadMs - TREND_MS),
+      this.#lastReadMs - MINUTE_MS,
+      this.#lastReadMs,
+    ];
+    return times.filter((atMs) => atMs >= sinceMs).map((atMs) => ({ atMs, spent: 0 }));
   }
+}
+
+/** Leaves out what open calls may refund: one large reservation is not a runaway. */
+function spentOf({ standing: { rule, remaining, extra = 0 }, budget }: KeyStanding): number {
+  return rule.shape.capacity + extra - remaining - (budget?.reserved ?? 0);
+}
+
+function withSample(before: readonly Sample[], now: Sample): Sample[] {
+  // Usage falls when a period begins, or an estimate is corrected. The trend continues from the lower figure.
+  const samples = before.map((each) => (each.spent > now.spent ? { ...each, spent: now.spent } : each));
+  // Timers can fire a little early.
+  if (now.atMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) >= 0.9 * SAMPLE_MS) samples.push(now);
+  return since(samples, now.atMs - TREND_MS);
+}
+
+/** From the newest sample that is not after `fromMs`; all samples if none is that old. */
+function since(samples: readonly Sample[], fromMs: number): Sample[] {
+  const first = samples.findLastIndex(({ atMs }) => atMs <= fromMs);
+  return samples.slice(Math.max(0, first));
+}
+
+/**
+ * Steps per minute: those of the last 15 minutes, or those of the last minute if that is faster. A single burst in that
+ * minute counts only if it would use up what is `left` within 15 minutes.
+ */
+function paceOf(samples: readonly Sample[], now: Sample, left: number): number {
+  const paceSince = ([first = now]: readonly Sample[]): number =>
+    ((now.spent - first.spent) * MINUTE_MS) / Math.max(MINUTE_MS, now.atMs - first.atMs);
+  const minute = [...since(samples, now.atMs - MINUTE_MS), now];
+  const rises = minute.filter(({ spent }, at) => spent > (minute[at - 1]?.spent ?? spent)).length;
+  const recent = paceSince(minute);
+  const counts = rises > 1 || recent * (TREND_MS / MINUTE_MS) >= left;
+  return Math.max(paceSince(samples), counts ? recent : 0);
 }

@@ -61,9 +61,18 @@ export interface LimitsSource {
 /** Most keys that a view shows. */
 const MAX_KEYS = 500;
 
+/** One key of a rule. `entry` is undefined for a rule that has no key yet. */
+export type LimitEntry = { readonly rule: LimitRule; readonly entry: KeyStanding | undefined };
+
 /** The limits of every key. */
 export function toAllLimits(source: LimitsSource): MostUsed {
-  const entries: { readonly rule: LimitRule; readonly entry: KeyStanding | undefined }[] = [];
+  const { entries, omittedKeys } = selectMostUsed(source);
+  return { limits: entries.map(toKeyView), omittedKeys };
+}
+
+/** The keys that a view shows, most used first. */
+export function selectMostUsed(source: LimitsSource): { entries: LimitEntry[]; omittedKeys: number } {
+  const entries: LimitEntry[] = [];
   const used = (entry: KeyStanding | undefined): number => entry?.standing.usedPercent ?? -1;
   let omittedKeys = 0;
   const keepMostUsed = (): void => {
@@ -77,15 +86,16 @@ export function toAllLimits(source: LimitsSource): MostUsed {
     if (entries.length + omittedKeys === before) entries.push({ rule, entry: undefined });
   }
   keepMostUsed();
-  const limits = entries.map(({ rule, entry }): KeyView => {
-    const { verifiedUser, usedPerS = 0 } = entry ?? {};
-    return {
-      ...toView(rule, entry?.key, entry?.standing),
-      ...(verifiedUser !== undefined && { verifiedUser }),
-      ...(usedPerS > 0 && { usedPerSecond: toRate(rule, usedPerS) }),
-    };
-  });
-  return { limits, omittedKeys };
+  return { entries, omittedKeys };
+}
+
+export function toKeyView({ rule, entry }: LimitEntry): KeyView {
+  const { verifiedUser, usedPerS = 0 } = entry ?? {};
+  return {
+    ...toView(rule, entry?.key, entry?.standing),
+    ...(verifiedUser !== undefined && { verifiedUser }),
+    ...(usedPerS > 0 && { usedPerSecond: toRate(rule, usedPerS) }),
+  };
 }
 
 /** The most used limit and key of each policy, however many keys other policies have. Keys are not named. */

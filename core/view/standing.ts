@@ -39,6 +39,8 @@ type BudgetDetails = {
   readonly endMs: number;
   /** True if at least half of the budget is spent, and the last call that it denied would still not fit. */
   readonly isUsedUp: boolean;
+  /** The units that open calls may refund. They count as used. */
+  readonly reserved: number;
 };
 
 /** A limit that has just reached a band of its `warnAt`, in percent. */
@@ -181,6 +183,7 @@ export class Standings {
     return {
       endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
       isUsedUp: denied?.endMs === endMs && remaining < denied.amount && usedPercent >= 50,
+      reserved: this.#returnableOf(slot),
     };
   }
 

@@ -5,7 +5,7 @@
 //   limits/NAME    the response of a replica. The requesting replica deletes it once NAME has left.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { KeyView, MostUsed } from '../../core/view/limit-view.ts';
+import type { PageLimit, PageLimits } from '../../core/page/page-source.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
@@ -26,7 +26,7 @@ export type ExchangeParts = {
   readonly clock: Clock;
   readonly log: Log;
   /** The usage of the limits that this replica owns. */
-  own(): MostUsed;
+  own(): PageLimits;
   /** Names of all replicas. */
   members(): readonly string[];
 };
@@ -35,7 +35,7 @@ export class LimitExchange {
   readonly #parts: ExchangeParts;
   readonly #askKey: string;
   readonly #limitsPrefix: string;
-  #own: { readonly limits: MostUsed; readonly untilMs: number } | undefined;
+  #own: { readonly limits: PageLimits; readonly untilMs: number } | undefined;
   /** Replicas that did not answer the last time, and are not waited for. */
   #late: ReadonlySet<string> = new Set();
 
@@ -57,16 +57,16 @@ export class LimitExchange {
   }
 
   /** The most used first. Rejects with the Problems of the store. */
-  async read(): Promise<MostUsed> {
+  async read(): Promise<PageLimits> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);
     const answers = others.length === 0 ? [] : await this.#request(others);
     const newestLast = answers.toSorted((a, b) => a.modRevision - b.modRevision);
-    const received = await Promise.all(newestLast.map(({ value }) => unpack<MostUsed>(value)));
+    const received = await Promise.all(newestLast.map(({ value }) => unpack<PageLimits>(value)));
     return join([...received.filter((each) => each !== undefined), this.#readOwn()]);
   }
 
-  #readOwn(): MostUsed {
+  #readOwn(): PageLimits {
     const { clock, own } = this.#parts;
     const startMs = clock.nowMs();
     if (this.#own === undefined || startMs >= this.#own.untilMs)
@@ -104,8 +104,8 @@ export class LimitExchange {
 }
 
 /** Merges the responses. While a policy moves between owners both may report it, and the later report wins. */
-function join(parts: readonly MostUsed[]): MostUsed {
-  const policies = new Map<string, KeyView[]>(
+function join(parts: readonly PageLimits[]): PageLimits {
+  const policies = new Map<string, PageLimit[]>(
     parts.flatMap(({ limits }) => [...Map.groupBy(limits, ({ policy }) => policy)]),
   );
   const limits = [...policies].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, own]) => own);

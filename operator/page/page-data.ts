@@ -1,8 +1,8 @@
 // Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
-import { toAllLimits } from '../../core/view/limit-view.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 import { readUsage } from '../../lib/wire/usage-message.ts';
+import { LimitSampler } from '../../web/server/limit-sampler.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
 import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
@@ -22,6 +22,7 @@ export class PageData {
   readonly agents: Admin['agents'];
   readonly #history: ReplicaHistory;
   readonly #board = new ActivityBoard();
+  readonly #sampler: LimitSampler;
   readonly #limits: LimitExchange;
   #endAnswers: (() => void) | undefined;
 
@@ -32,10 +33,11 @@ export class PageData {
     options: ControlReplicaOptions,
   ) {
     this.#history = history;
+    this.#sampler = new LimitSampler(shards, options.clock);
     this.#limits = new LimitExchange({
       ...options,
       folder: '',
-      own: () => toAllLimits(shards),
+      own: () => this.#sampler.read(),
       members: () => [...(replica.state.cluster?.members.keys() ?? [])],
     });
     this.agents = async (namespace) => {
@@ -62,6 +64,7 @@ export class PageData {
 
   begin(): void {
     this.#history.begin();
+    this.#sampler.start();
     this.#endAnswers = this.#limits.begin();
   }
 
@@ -85,6 +88,7 @@ export class PageData {
   /** Call it after the sidecar streams have ended, and before the store is closed. Never rejects. */
   readonly close = async (): Promise<void> => {
     this.#endAnswers?.();
+    this.#sampler.stop();
     await this.#history.close();
   };
 }

@@ -3,12 +3,11 @@
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
-import type { PageState, PolicyEdit } from '../../core/page/page-source.ts';
+import type { PageLimits, PageState, PolicyEdit } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
-import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { ReplicaAdmin } from '../../lib/admin/admin.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
@@ -39,7 +38,7 @@ const LIMITS_MS = 2_000;
 export function createPageSource(replica: ShownReplica, parts: PageSourceParts): PageSource {
   const { store, clock, history, board } = parts;
   const { admin } = replica;
-  let kept: { readonly limits: Promise<MostUsed>; readonly atMs: number } | undefined;
+  let kept: { readonly limits: Promise<PageLimits>; readonly atMs: number } | undefined;
   const forgetLimits = (): void => {
     kept = undefined;
   };

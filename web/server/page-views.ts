@@ -17,7 +17,6 @@ import type {
 import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 import { Scene } from '../../core/page/scene.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
-import { UseTrend } from '../../core/page/use-trend.ts';
 import { toNameKey, type ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -50,7 +49,6 @@ export class PageViews {
   readonly #source: PageSource;
   readonly #clock: Clock;
   readonly #spend: SpendReader;
-  readonly #trend = new UseTrend();
   readonly #state = new AsyncCache<PageState>(1);
   readonly #acts = new AsyncCache<ActionHistory>(1);
   readonly #scenes = new AsyncCache<Scene>(16);
@@ -77,7 +75,7 @@ export class PageViews {
       const state = await this.#state.get('', fresh, () => this.#source.state());
       this.#agentCount = state.agents.length;
       await nextTurn();
-      const scene = new Scene(state, context, this.#trend);
+      const scene = new Scene(state, context);
       await nextTurn();
       return scene;
     });

@@ -3,10 +3,10 @@
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
-import { toAllLimits } from '../../../core/view/limit-view.ts';
 import type { Admin } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { createPageServer, type PageServer } from '../../../web/server/page-server.ts';
 import type { PageSource } from '../../../web/server/page-source.ts';
 import type { Governor } from '../../call/governor.ts';
@@ -31,13 +31,26 @@ export type OwnPageParts = {
 };
 
 /** Listens on loopback. Rejects as `createPageServer` does. */
-export function serveOwnPage({ port, person }: OwnPageOptions, page: OwnPageParts): Promise<PageServer> {
+export async function serveOwnPage(
+  { port, person }: OwnPageOptions,
+  page: OwnPageParts,
+): Promise<PageServer> {
   const { clock, parts } = page;
   const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
-  return createPageServer({ host: '127.0.0.1', port, source: toSource(page), access, clock, log: parts.log });
+  const limits = new LimitSampler(page.governor.views, clock);
+  const source = toSource(page, limits);
+  const server = await createPageServer({ host: '127.0.0.1', port, source, access, clock, log: parts.log });
+  limits.start();
+  return {
+    port: server.port,
+    close: (graceMs) => {
+      limits.stop();
+      return server.close(graceMs);
+    },
+  };
 }
 
-function toSource(page: OwnPageParts): PageSource {
+function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
   const { governor, stops, admin, history } = page;
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
@@ -60,7 +73,7 @@ function toSource(page: OwnPageParts): PageSource {
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );
       return {
-        ...toAllLimits(governor.views),
+        ...limits.read(),
         revision: governor.active.policies.revision,
         policies: [{ namespace: undefined, customParts: governor.active.policies.custom?.parts ?? [] }],
         sidecars: { connected: 1, silent: 0, behind: 0 },

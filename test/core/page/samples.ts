@@ -3,10 +3,9 @@
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
-import type { PageState } from '../../../core/page/page-source.ts';
+import type { PageLimit, PageState } from '../../../core/page/page-source.ts';
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
-import type { KeyView } from '../../../core/view/limit-view.ts';
 
 export const NOW = Date.UTC(2026, 11, 14, 14, 30);
 export const MINUTE = 60_000;
@@ -41,7 +40,7 @@ export function agentOf(agent: string, given: Partial<AgentActivity> = {}): Agen
 }
 
 /** $25 a day for each agent. */
-export function budgetOf(agent: string, left: string, given: Partial<KeyView> = {}): KeyView {
+export function budgetOf(agent: string, left: string, given: Partial<PageLimit> = {}): PageLimit {
   return {
     policy: 'a/team',
     limit: 'day',

@@ -7,7 +7,6 @@ import { toOverview } from '../../../core/page/overview.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
 import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
-import { UseTrend } from '../../../core/page/use-trend.ts';
 import type { ViewerContext } from '../../../core/page/viewer-context.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
@@ -33,11 +32,8 @@ const CONTEXT: ViewerContext = {
   toId: String,
 };
 
-function look(
-  state: Partial<PageState>,
-  { context = {} as Partial<ViewerContext>, spent = 0, trend = new UseTrend() } = {},
-) {
-  const scene = new Scene(stateOf(state), { ...CONTEXT, ...context }, trend);
+function look(state: Partial<PageState>, { context = {} as Partial<ViewerContext>, spent = 0 } = {}) {
+  const scene = new Scene(stateOf(state), { ...CONTEXT, ...context });
   const spending = {
     days: daysAt(CONTEXT),
     past: [],
@@ -83,11 +79,15 @@ const LOOP = 'x learned nothing new in 61 calls';
 
 it.each<[Partial<PageState>, string]>([
   [
-    denied({ waitMs: 574 * MINUTE }),
+    denied({ waitMs: 574 * MINUTE }, [budgetOf('x', '0')]),
     'It has spent its $25.00 for today. It goes on at 00:00, or now if you allow more.',
   ],
   [
-    denied({ waitMs: 0, violation: { ...VIOLATION, period: 'Total', per: ['user'] } }),
+    denied({ violation: { ...VIOLATION, per: ['user'] } }),
+    'The next call does not fit the $0.10 that is left of $25.00 for today, for each user. It goes on at 00:00, or now if you allow more.',
+  ],
+  [
+    denied({ waitMs: 0, violation: { ...VIOLATION, period: 'Total', per: ['user'] } }, [budgetOf('x', '0')]),
     'The limit of $25.00 in total, for each user, is used up. It goes on if you allow more.',
   ],
   [
@@ -103,7 +103,7 @@ it.each<[Partial<PageState>, string]>([
     'The next call does not fit the $12.00 that is left of $25.00 for today. It goes on at 00:00, or now if you allow more.',
   ],
   [
-    { approvals: [requestOf('x', { askedMs: NOW - 11 * MINUTE })], limits: [budgetOf('x', '0.10')] },
+    { approvals: [requestOf('x', { askedMs: NOW - 11 * MINUTE })], limits: [budgetOf('x', '0')] },
     'It has spent its $25.00 for today. Its run may have given up waiting; its next call passes if you allow more.',
   ],
   [
@@ -124,7 +124,7 @@ it.each<[Partial<PageState>, string]>([
   ],
   [
     { approvals: [requestOf('x')], limits: [budgetOf('x', '0.10')] },
-    'It has spent its $25.00 for today. Its run waits, and goes on where it was if you allow more.',
+    'The next call does not fit the $0.10 that is left of $25.00 for today. Its run waits, and goes on where it was if you allow more.',
   ],
   [
     { stops: [stopOf({ namespace: 'a', agent: 'x' }, { by: 'Ben (page)' })] },
@@ -211,7 +211,12 @@ it('agents with one cause are one line: questions first, then the soonest end, a
   });
   expect(blocked).toMatchObject([
     { state: 'asks', count: 2, asks: { amount: 10 * USD } },
-    { state: 'denied', count: 4, mayAct: false, sentence: expect.stringMatching(/^Each has spent/) },
+    {
+      state: 'denied',
+      count: 4,
+      mayAct: false,
+      sentence: expect.stringMatching(/does not fit what is left/),
+    },
     { state: 'stopped', count: 1, by: { person: 'Ben' }, until: null },
   ]);
   expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 7, asking: 2 }]);
@@ -247,31 +252,31 @@ it('an agent that nothing blocks is held, running or idle', () => {
 });
 
 describe('used up about', () => {
-  const expected = (left: string, minutes: number, trend = new UseTrend(), idleMs = 0) => {
-    const wallMs = NOW + minutes * MINUTE;
-    const state = {
-      limits: [budgetOf('x', left)],
-      agents: [agentOf('x', { lastAllowedMs: wallMs - idleMs })],
-    };
-    return look(state, { context: { wallMs }, trend }).next?.at.slice(11, 16);
-  };
+  /** $5 is left. */
+  const spending = (dollarsPerMinute: number, agent = 'x', given: Partial<KeyView> = {}) =>
+    budgetOf(agent, '5.00', { ...given, stepsPerMinute: dollarsPerMinute * USD });
+  const shared = spending(1, '', { limit: 'all', key: {} });
+  const outlookOf = (state: Partial<PageState>) =>
+    look(state).scene.limits.all.map(({ row }) => (row.isBlocking ? 'blocks' : row.usedUpAt?.slice(11, 16)));
 
-  it('goes by the pace of the period, and by that of the last 15 minutes once it is known', () => {
-    const trend = new UseTrend();
-    expect([expected('5.00', 0, trend), expected('4.00', 15, trend)]).toEqual(['18:08', '15:45']);
+  it('extends the pace, if that ends within the period', () => {
+    const limits = [spending(1), spending(0.1, 'y'), spending(0.001, 'z'), budgetOf('old replica', '5.00')];
+    expect(outlookOf({ limits })).toEqual(['14:35', '15:20', undefined, undefined]);
+    expect(look({ limits }).next).toMatchObject({ name: 'x' });
   });
 
-  it('does not name as next who is blocked by that limit already', () => {
-    const state = denied({ violation: { ...VIOLATION, remaining: 5 * USD } }, [budgetOf('x', '5.00')]);
-    expect(look(state)).toMatchObject({ headline: { blocked: 1 }, next: null });
+  it('is not shown for any key that blocks its agent already', () => {
+    const decisions = [denialOf({ violation: { ...VIOLATION, remaining: 5 * USD } })];
+    const agents = ['x', 'y'].map((name) => agentOf(name, { decisions }));
+    const limits = ['x', 'y', 'p', 'q'].map((name) => spending(1, name));
+    const state = { agents, limits, approvals: [requestOf('p'), requestOf('q')] };
+    expect([outlookOf(state), look(state).next]).toEqual([new Array(4).fill('blocks'), null]);
   });
 
-  it('needs 15 minutes of use, an end within the period, and an agent that still calls', () => {
-    expect([
-      expected('5.00', -860),
-      expected('20.00', 0),
-      expected('5.00', 0, undefined, 16 * MINUTE),
-    ]).toEqual([undefined, undefined, undefined]);
+  it('is not shown once every agent of the key is stopped', () => {
+    const state = { limits: [spending(1), shared], stops: [stopOf({ agent: 'x' })] };
+    expect(outlookOf({ ...state, agents: [agentOf('x')] })).toEqual([undefined, undefined]);
+    expect(outlookOf({ ...state, agents: [agentOf('x'), agentOf('y')] })).toEqual([undefined, '14:35']);
   });
 });
 

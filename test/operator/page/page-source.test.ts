@@ -66,6 +66,18 @@ describe('the state of the page', () => {
     }
   });
 
+  it('has the pace of a budget at its owner and at the other replica', async () => {
+    const policy = policyOf(['{name: all, unit: Requests, per: [agent], budget: {limit: 5, period: Total}}']);
+    const replicas = [await world.start(policy), await world.start(policy)];
+    const sidecar = await startControlled(replicas.map(({ address }) => address));
+    for (const replica of replicas) await until(stateOf(replica), ({ limits }) => limits.length === 1);
+    for (let calls = 0; calls < 3; calls++) await call(sidecar);
+    for (const replica of replicas) {
+      const { limits } = await until(stateOf(replica), (state) => state.limits[0]?.stepsPerMinute === 3);
+      expect(limits).toMatchObject([{ per: ['agent'], key: { agent: 'agent' } }]);
+    }
+  });
+
   it('counts a sidecar as silent while it reports nothing or is cut off, and as behind while it has older policies', async () => {
     const replica = await world.start(named('test'));
     await startControlled([replica.address]);

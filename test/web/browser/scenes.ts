@@ -31,7 +31,7 @@ export type SceneLimit = {
   readonly period?: 'Day' | 'Month';
   readonly windowSeconds: number;
   readonly resetSeconds: number;
-  readonly usedPerSecond?: number;
+  readonly stepsPerMinute?: number;
 };
 
 export type Scene = {
@@ -306,7 +306,7 @@ export function dayBudget({ agent, namespace, today, budget = 0, state }: Member
     used: micros(today),
     windowSeconds: 86_400,
     resetSeconds: (MIDNIGHT_MS - NOW_MS) / 1_000,
-    ...(state === 'held' && { usedPerSecond: 245 }),
+    ...(state === 'held' && { stepsPerMinute: 9_312 }),
   };
 }
 

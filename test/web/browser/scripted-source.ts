@@ -7,10 +7,9 @@ import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/bud
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
-import type { ActionHistory, PageState } from '../../../core/page/page-source.ts';
+import type { ActionHistory, PageLimit, PageState } from '../../../core/page/page-source.ts';
 import { toAmountOf } from '../../../core/policy/value/amount.ts';
 import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core/stops/stop-action.ts';
-import type { KeyView } from '../../../core/view/limit-view.ts';
 import type { StopResult } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { PageSource } from '../../../web/server/page-source.ts';
@@ -94,8 +93,8 @@ export class ScriptedSource implements PageSource {
     return last !== undefined && 'extra' in last ? last.extra : 0;
   }
 
-  #toView(each: SceneLimit): KeyView {
-    const { policy, limit, unit, key, quota, used, period, windowSeconds, resetSeconds, usedPerSecond } =
+  #toView(each: SceneLimit): PageLimit {
+    const { policy, limit, unit, key, quota, used, period, windowSeconds, resetSeconds, stepsPerMinute } =
       each;
     const extra = period && this.budgets.length > 0 ? this.extraOf(bucketOf(each)) : 0;
     const amount = (steps: number) => toAmountOf(unit, steps);
@@ -113,7 +112,7 @@ export class ScriptedSource implements PageSource {
       remaining: amount(quota + extra - used),
       ...(period && { period, timeZone: 'UTC' }),
       ...(extra > 0 && { extra: amount(extra), used: amount(used) }),
-      ...(usedPerSecond && { usedPerSecond: amount(usedPerSecond) }),
+      ...(stepsPerMinute && { stepsPerMinute }),
       usedPercent: Math.floor((100 * used) / (quota + extra)),
     };
   }

@@ -9,6 +9,7 @@ import {
   type AgentReply,
   type Blocked,
   GROUPINGS,
+  type LimitsReply,
   type RowsReply,
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
@@ -220,4 +221,17 @@ it('wrong codes do not lock the person out; without a terminal nobody acts', asy
   expect(await send(PERSON.confirmation.code)).toBe(200);
   const others = (['unseen', 'none'] as const).map((kind) => send('', createLoopbackAccess({ kind }, 'ann')));
   expect(await Promise.all(others)).toEqual([403, 200]);
+});
+
+it('the first look at the page forecasts a runaway that began before it, and an idle limit keeps its key parts', async () => {
+  const idle = '{name: idle, unit: ToolCalls, per: [agent], rates: [{limit: 5, window: 1h}]}';
+  const day = `{name: day, unit: Requests, per: [agent], budget: {limit: 8, period: Day, timeZone: ${ZONE}}}`;
+  const { page, call } = await startOwn(policyOf([day, idle]));
+  for (let calls = 0; calls < 5; calls++) await call();
+  const { next, at } = await page.overview();
+  expect(Date.parse(next?.at ?? '') - Date.parse(at)).toBeLessThan(3 * 60_000);
+  expect((await page.send<LimitsReply>('limits')).limits).toMatchObject([
+    { name: 'day', key: { agent: 'coder' } },
+    { name: 'idle', key: {}, per: ['agent'] },
+  ]);
 });

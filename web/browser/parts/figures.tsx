@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact';
 import type { LimitRow, SpendRow } from '../../../core/page/page-api.ts';
 import { markGuess, toGuessNote } from '../../../core/prices/guess-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
-import { isUsedUp, usedWords } from '../words/limits.ts';
+import { isFull, usedWords } from '../words/limits.ts';
 
 /** A rounded dollar amount, with the exact amount as its tooltip. `guessed` is the part whose price is a guess. */
 export function Usd({ micros, guessed }: { readonly micros: number; readonly guessed: number | undefined }) {
@@ -44,7 +44,7 @@ export function LimitUse({ limit }: { readonly limit: LimitRow }) {
   return (
     <>
       <svg
-        class={isUsedUp(limit) && !limit.isShadow ? 'meter full' : 'meter'}
+        class={isFull(limit) && !limit.isShadow ? 'meter full' : 'meter'}
         width="64"
         height="6"
         aria-hidden="true"

@@ -15,10 +15,11 @@ export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
 
 const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };
 
-/** `agent researcher, user lead`; `everybody` if the limit has one bucket. */
-export function keyWords({ key }: LimitRow): string {
+/** `agent researcher, user lead`; `each agent` while no key is used; `everybody` if the limit has one bucket. */
+export function keyWords({ key, per }: LimitRow): string {
   const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
-  return parts.length === 0 ? 'everybody' : parts.join(', ');
+  if (parts.length > 0) return parts.join(', ');
+  return per.length === 0 ? 'everybody' : `each ${per.join(' and ')}`;
 }
 
 /** `today`, `this month`, `per hour`, `at once`. */
@@ -39,12 +40,13 @@ export function usedWords(limit: LimitRow): string {
   return `${figure(limit.unit, limit.used)} of ${quotaWords(limit)} ${spanWords(limit)}`;
 }
 
-/** A budget denies a call that does not fit, so it ends a little below its quota. */
-export const isUsedUp = ({ used, quota }: LimitRow): boolean => used >= 0.99 * quota;
+/** A budget denies a call that does not fit, so it ends below its quota. */
+export const isFull = ({ used, quota, isBlocking }: LimitRow): boolean => isBlocking || used >= 0.99 * quota;
 
-/** `used up`, `used up about 16:40`; '' if the limit is expected to last. */
+/** `used up`, `blocks calls`, `used up about 16:40`; '' if the limit is expected to last. */
 export function endWords(limit: LimitRow, nowMs: number): string {
-  if (isUsedUp(limit)) return 'used up';
+  if (limit.used >= limit.quota) return 'used up';
+  if (isFull(limit)) return limit.isBlocking ? 'blocks calls' : 'almost used up';
   return limit.usedUpAt === null ? '' : `used up about ${clockTime(limit.usedUpAt, nowMs)}`;
 }
 

@@ -1,0 +1,39 @@
+// Reads the limits of this process for the web UI, and samples its budgets in between, so that the first viewer
+// already gets a forecast.
+
+import type { PageLimits } from '../../core/page/page-source.ts';
+import { SAMPLE_MS, UseTrend } from '../../core/page/use-trend.ts';
+import type { LimitsSource } from '../../core/view/limit-view.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+
+/** With hundreds of thousands of keys, samples are rarer, so that they take about a hundredth of the time. */
+const REST_PER_WORK = 99;
+const MAX_REST_MS = 30_000;
+
+export class LimitSampler {
+  readonly #source: LimitsSource;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #trend = new UseTrend();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(source: LimitsSource, clock: Pick<Clock, 'nowMs'>) {
+    this.#source = source;
+    this.#clock = clock;
+  }
+
+  read(): PageLimits {
+    return this.#trend.read(this.#source, this.#clock.nowMs());
+  }
+
+  /** Samples now, and then periodically until `stop`. Does not keep the process alive. */
+  start(): void {
+    const startMs = this.#clock.nowMs();
+    if (this.#source.rules.some(({ shape }) => shape.calendar !== undefined)) this.read();
+    const restMs = Math.max(SAMPLE_MS, REST_PER_WORK * (this.#clock.nowMs() - startMs));
+    this.#timer = setTimeout(() => this.start(), Math.min(restMs, MAX_REST_MS)).unref();
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+}
