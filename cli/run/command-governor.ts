@@ -183,6 +183,7 @@ async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGo
     ports: portChoices(settings),
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: state.budgets,
+    measuresCacheLoss: true,
     callLimited: (decision) => notes.limited(decision),
   });
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };

@@ -66,6 +66,8 @@ export type StandaloneOptions = {
   /** See SidecarParts. */
   readonly budgets?: BudgetFolder | undefined;
   /** See SidecarParts. */
+  readonly measuresCacheLoss?: boolean | undefined;
+  /** See SidecarParts. */
   readonly team?: SidecarParts['team'];
   /** See SidecarParts. */
   readonly capture?: SidecarParts['capture'];
@@ -192,6 +194,7 @@ function toParts(
     onEvent,
     onDecided: matches && ((result) => matches.decided(result)),
     budgets,
+    measuresCacheLoss: standalone.measuresCacheLoss,
     team,
     capture,
     heldKeys,

@@ -122,6 +122,7 @@ async function start({
     version,
     terminal,
     budgets: settings.sharedState ? sharedBudgetFolder(terminal, 'start') : undefined,
+    measuresCacheLoss: settings.sharedState,
     team: team?.parts,
   });
   return started.kind === 'failed' || team === undefined

@@ -217,7 +217,7 @@ function createRunawayWatch({ active }: Governor, clock: VirtualTime, onEvent: (
     active,
     onEvent,
     reported: undefined,
-    metrics: { runawayCalls: UNCOUNTED, creeps: UNCOUNTED },
+    metrics: { runawayCalls: UNCOUNTED, creeps: UNCOUNTED, cacheLoss: UNCOUNTED },
     stops: {
       mayQuarantine: true,
       toResume: () => '',

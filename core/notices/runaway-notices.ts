@@ -5,8 +5,8 @@ import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
 import type { Notice } from './notice.ts';
 import { hourOf, sumUpByNamespace } from './storm.ts';
 
-/** `creep`: unusually high usage by many callers together. */
-export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep'] as const;
+/** `creep`: unusually high usage by many callers together. `cache_misses`: see `CacheMisses`. */
+export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep', 'cache_misses'] as const;
 
 export type RunawayReport = {
   readonly rule: (typeof NOTICED_RULES)[number];

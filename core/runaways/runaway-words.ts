@@ -2,6 +2,7 @@
 // it.
 
 import { toTimestamp } from '../common/timestamp.ts';
+import type { CacheLoss } from './cache-misses.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
 import type { RunawayVerdict } from './runaway-rules.ts';
@@ -39,6 +40,13 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
 export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
   const found = `Many callers together made ${calls} calls of ${target} within a day, where ${usualCalls} are usual.`;
   return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
+}
+
+/** The notice about repeated cache misses, for people. */
+export function toCacheSentences({ calls, totalMicros }: CacheLoss, agent: string, model: string): string {
+  const dollars = (totalMicros / 1_000_000).toFixed(2);
+  const found = `${agent} missed the prompt cache of ${model} in ${calls} calls of one conversation, and lost ${dollars === '0.00' ? 'less than a cent' : `about $${dollars}`}.`;
+  return `${found} Check that caching is enabled, and that the system prompt and the tools stay the same. No call was changed.`;
 }
 
 export type RunawayTextContext = {

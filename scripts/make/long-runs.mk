@@ -56,7 +56,7 @@ clients: build $(addprefix .cache/,clients/.installed clients/go-agent clients/j
 	$(NODE) scripts/generate-reference.ts
 
 .PHONY: repeats
-repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, on loopback only; needs Linux
+repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, and their cache alerts, on loopback only; needs Linux
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .PHONY: upgrade-test

@@ -14,6 +14,7 @@ import type { Price } from '../../core/prices/price.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 import type { Fields } from '../transport/http1/fields.ts';
+import type { SettledCall } from './call-observer.ts';
 import type { CallRequest, UnqueuedRequest } from './call-request.ts';
 import type { Deadline, WaitKind } from './deadline.ts';
 import type { ReturningCaller } from './denied-callers.ts';
@@ -129,7 +130,9 @@ export type PendingCall = {
 /** What an allowed call used, or 'abandoned' if it was never made and its caller never learned that it was allowed. */
 export type CallEnd =
   | 'abandoned'
-  | { readonly actual: CostVector | undefined; readonly spendMicros?: number | undefined };
+  | ({ readonly actual: CostVector | undefined } & Partial<
+      Pick<SettledCall, 'spendMicros' | 'usage' | 'estimated'>
+    >);
 
 /**
  * Registers a listener for the end of an allowed call. Call it from `decided`. Listeners run in reverse order. They
@@ -166,7 +169,7 @@ export type AdmittedContent = {
 
 /** A model call whose body was parsed. */
 export interface EditableModelCall {
-  /** The latest turn of the conversation, if runaway detection is on and the request has a history. */
+  /** The latest turn of the conversation, if a feature reads turns and the request has a history. */
   readonly turn: Omit<ReadTurn, 'withNote'> | undefined;
   /** Adds a note for the model. The step must return `rewritten`. */
   addNote(note: string): void;

@@ -216,6 +216,13 @@ export const METRICS = {
     labels: { policy: 'open', upstream: 'open', kind: CALL_KINDS },
     doc: 'Days on which many callers together used one tool or model far more than usual, and no single caller explains it',
   },
+  cacheLoss: {
+    name: 'flyball_cache_lost_micros_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open' },
+    doc: 'Millionths of a dollar lost to [repeated misses of the prompt cache](../guides/usage-and-web-ui.md#the-prompt-cache)',
+  },
   priorityWeight: {
     name: 'flyball_priority_weight',
     type: 'gauge',

@@ -23,6 +23,8 @@ export type SidecarParts = HostProgram & {
    * Undefined: budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
+  /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
+  readonly measuresCacheLoss?: boolean | undefined;
   /** Undefined: the limit of the process. */
   readonly memoryLimitBytes?: number | undefined;
   /** Undefined: nothing is captured. */

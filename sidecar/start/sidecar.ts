@@ -107,6 +107,7 @@ async function start(
     ...toRecordOptions(settings, parts),
     allowed: (call) => governorParts.runaways.allowed(call),
   });
+  governorParts.runaways.onCacheLoss = records.lostToCache;
   await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
   const { table, forward } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, catalog, providers } = table;
@@ -149,6 +150,7 @@ async function start(
     own,
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     maxBodyBytes: settings.maxBody,
+    measuresCacheLoss: parts.measuresCacheLoss,
     memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),
     signing: settings,
     clientSeen: bypass?.clientSeen,

@@ -8,6 +8,7 @@ import type { ParkedCalls } from './approvals/parked-calls.ts';
 import { cheaperModels } from './cheaper-models.ts';
 import { callsFitTogether } from './joint-calls.ts';
 import { ownLimits, payerLimits } from './limits.ts';
+import { cacheMisses } from './runaways/cache-step.ts';
 import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
 import type { RunawayWatch } from './runaways/runaway-watch.ts';
 import { sessionsAndStops } from './stops/stop-step.ts';
@@ -24,6 +25,7 @@ export function createSteps({ governor, clock, runaways, parked }: StepParts): A
     sessionsAndStops(governor.active, clock),
     conversations(runaways, clock),
     earlyRetries(runaways, clock),
+    cacheMisses(runaways, clock),
     callsFitTogether(governor),
     cheaperModels(governor),
     approvals(governor, clock, parked),

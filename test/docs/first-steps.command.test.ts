@@ -32,7 +32,7 @@ it('a new user gets from init to a first denial', async () => {
   ];
   const { stdout, stderr } = await run(folderOf(), steps.join(''));
   expect(stdout).toMatch(
-    /valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]* again in .*daily-budget +all +0\.000/s,
+    /valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]* again in .*daily-budget +all +\$0\.000/s,
   );
   expect(stderr).toMatch(/^hello +openai/m);
   expect(stderr.match(/checks found no error/g)).toHaveLength(4);

@@ -31,8 +31,8 @@ it('each team has its own amount and its own spend, and can be topped up and sto
     OPENAI_BASE_URL: provider.openaiBaseUrl,
   };
   const { stdout } = await promisify(execFile)('sh', ['-ec', script], { cwd: path, env });
-  expect(stdout).toMatch(/teams +research +0\.00\d+ +2000\.00 /);
-  expect(stdout).toMatch(/teams +sales +0\.00\d+ +500\.00 /);
+  expect(stdout).toMatch(/teams +research +\$0\.00\d+ +\$2,000\.00 /);
+  expect(stdout).toMatch(/teams +sales +\$0\.00\d+ +\$500\.00 /);
   expect(stdout).toMatch(/^research +4 .*\nsales +4 .*\ntotal +8 /m);
   expect(stdout).toMatch(/--key 'label:team=sales' has 100\.00 more\nUSD: limit 500\.00, extra 100\.00/);
   expect(stdout).toMatch(/label:team=sales is stopped/);

@@ -67,8 +67,8 @@ export class ModelCall {
 
   /** Reads and parses the body. */
   read(): void {
-    const { maxBodyBytes: maxBytes, governor } = this.#context;
-    const readsTurn = governor.active.policies.anomaly !== undefined;
+    const { maxBodyBytes: maxBytes, governor, measuresCacheLoss = false } = this.#context;
+    const readsTurn = measuresCacheLoss || governor.active.policies.anomaly !== undefined;
     const reading = { endpoint: this.#endpoint, maxBytes, readsTurn, toFinder: () => this.#toFinder() };
     readParsedBody(this.#request.messages, reading, (parsed) => {
       if (parsed.kind === 'denied') this.#host.deny(parsed.denial);

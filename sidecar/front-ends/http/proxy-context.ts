@@ -22,6 +22,8 @@ export type ProxyContext = AdmissionContext & {
   readonly meter: Meter;
   readonly prices: Prices;
   readonly maxBodyBytes: number;
+  /** Read the turn of every model call, for the rule "cache misses". */
+  readonly measuresCacheLoss?: boolean | undefined;
   /** Tool calls that were withheld from models' answers. */
   readonly withheld: RecordStore;
   readonly toolCatalog: ToolCatalog;

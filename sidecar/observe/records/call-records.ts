@@ -1,6 +1,7 @@
 // Sets up the decision log, the usage totals and the usage history behind one call recorder.
 
 import { resolve } from 'node:path';
+import type { Call } from '../../../core/call/call.ts';
 import type { HourSums } from '../../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
@@ -27,6 +28,8 @@ const DECISION_LOG_FLUSH_MS = 200;
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
+  /** Marks this much of the spend of a call's agent and model as lost to cache misses. */
+  lostToCache(call: Call, micros: number): void;
   lastMinute(agent: string): MinuteUse | undefined;
   decision(id: string): LogEntry | undefined;
   /** See `Sidecar`. */
@@ -112,6 +115,10 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     usage: () => {
       recorder.flush();
       return totals.rows();
+    },
+    lostToCache: (call, micros) => {
+      totals.lostToCache(call, micros);
+      calls.lostToCache(call, micros, clock.wallMs());
     },
     lastMinute: (agent) => {
       recorder.flush();

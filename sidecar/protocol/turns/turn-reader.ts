@@ -1,9 +1,10 @@
-// Reads what a model request adds to its conversation. Only the first message and the last turn of the history are
-// parsed.
+// Reads what a model request adds to its conversation. Only the first message, the last turn and the end of the
+// response before it are parsed.
 
 import { crc32 } from 'node:zlib';
 import { isApprovalWait } from '../../../core/approvals/approval-denials.ts';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
+import type { TurnLink } from '../../../core/runaways/cache-misses.ts';
 import type { ConversationTurn, NewItem } from '../../../core/runaways/conversation.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
@@ -18,6 +19,8 @@ const MAX_PIECES = 1_024;
 export type ReadTurn = ConversationTurn & {
   /** A hash of the first message of the user. Stored quarantines name it, so its function must not change. */
   readonly opening: number;
+  /** Undefined if the last turn is too long to read. */
+  readonly link?: TurnLink | undefined;
   /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;
   /**
@@ -47,32 +50,74 @@ export function* readTurnInSteps(
   const history = new History(scan, dialect, bounds);
   const { length } = history;
   if (length === 0) return undefined;
-  const { answer, added } = yield* lastTurn(history);
+  const turn = yield* lastTurn(history);
+  const { answer = [], added = [] } = turn ?? {};
+  const opening = yield* openingOf(history);
   const calls = answer.filter((piece) => piece.kind === 'call');
   const first = calls[0];
   return {
     length,
     news: answer.length === 0 ? [] : yield* toNews(added, answer, history),
-    opening: yield* openingOf(history),
+    opening,
+    link: turn && (yield* linkOf(history, turn, opening)),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
     withNote: history.toNoting(),
   };
 }
 
-/** The model's last answer, and everything after it. Both are empty if they are too long. */
-function* lastTurn(history: History): Steps<{ answer: ConversationPiece[]; added: ConversationPiece[] }> {
+/** An item of the history that the model wrote. */
+type ResponseItem = { readonly at: number; readonly pieces: readonly ConversationPiece[] };
+
+type LastTurn = {
+  readonly answer: readonly ConversationPiece[];
+  readonly added: readonly ConversationPiece[];
+  /** The last item of `answer`; undefined in a first call. */
+  readonly response: ResponseItem | undefined;
+  /** The number of items at the start of the history that were not read. */
+  readonly unread: number;
+};
+
+function isOfModel(pieces: readonly ConversationPiece[]): boolean {
+  return pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
+}
+
+/** The model's last answer, and everything after it. Undefined if they are too long. */
+function* lastTurn(history: History): Steps<LastTurn | undefined> {
   const { length } = history;
   const answer: ConversationPiece[] = [];
   const added: ConversationPiece[] = [];
+  let response: ResponseItem | undefined;
   for (let at = length - 1; at >= 0; at -= 1) {
     const pieces = yield* history.piecesAt(at);
-    const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
-    if (!isAnswer && answer.length > 0) break;
-    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES)
-      return { answer: [], added: [] };
+    const isAnswer = isOfModel(pieces);
+    if (!isAnswer && answer.length > 0) return { answer, added, response, unread: at };
+    if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES) return undefined;
+    if (isAnswer) response ??= { at, pieces };
     (isAnswer ? answer : added).unshift(...pieces);
   }
-  return { answer, added };
+  return { answer, added, response, unread: 0 };
+}
+
+/** A call is known by the last response in its history, and a first call by its `opening`. */
+function* linkOf(history: History, { response, unread }: LastTurn, opening: number): Steps<TurnLink> {
+  if (response === undefined) return { own: opening, previous: undefined };
+  const own = yield* hashOfResponse(response);
+  for (let at = unread - 1; at >= Math.max(0, unread - MAX_PIECES); at -= 1) {
+    const pieces = yield* history.piecesAt(at);
+    if (isOfModel(pieces)) return { own, previous: yield* hashOfResponse({ at, pieces }) };
+  }
+  // Without a first message, the provider keeps the history, and any conversation could come before.
+  return { own, previous: opening === SEED || unread > MAX_PIECES ? undefined : opening };
+}
+
+/** The hash includes the item's position, so a history that was trimmed or compacted is a new conversation. */
+function* hashOfResponse({ at, pieces }: ResponseItem): Steps<number> {
+  const call = pieces.findLast((piece) => piece.kind === 'call');
+  const texts =
+    call === undefined
+      ? pieces.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : []))
+      : [call.tool, call.id || JSON.stringify(call.args ?? '')];
+  return mix(hashString(yield* shortened(texts, 'call')), at);
 }
 
 function* toNews(

@@ -5,11 +5,18 @@ import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import { classOfWait } from '../../../core/denial/retry-after.ts';
 import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
 import type { AnomalyPlan } from '../../../core/runaways/anomaly-plan.ts';
+import { CacheMisses, type ReportedCall } from '../../../core/runaways/cache-misses.ts';
 import { CreepWatch, targetOf } from '../../../core/runaways/creep-watch.ts';
 import { Ladder } from '../../../core/runaways/ladder.ts';
 import { toRunawayId } from '../../../core/runaways/quarantine.ts';
 import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaways/runaway-rules.ts';
-import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/runaways/runaway-words.ts';
+import {
+  toCacheSentences,
+  toCreepSentences,
+  toFinding,
+  toNote,
+  toSentences,
+} from '../../../core/runaways/runaway-words.ts';
 import { denyStopped } from '../../../core/stops/stop.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
@@ -23,7 +30,7 @@ import type { StopSources } from '../stops/stop-sources.ts';
 
 export type WatchParts = {
   readonly clock: Clock;
-  readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps'>;
+  readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps' | 'cacheLoss'>;
   readonly active: ActiveRules;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   readonly onEvent: OnEvent;
@@ -46,9 +53,12 @@ export class RunawayWatch {
   /** One entry for each held call. */
   readonly held = new Set<object>();
   readonly ladder = new Ladder();
+  /** Receives the dollars that repeated cache misses have cost, for the usage records. */
+  onCacheLoss: ((call: Call, micros: number) => void) | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
   readonly #creeps = new CreepWatch();
+  readonly #cacheMisses = new CacheMisses();
 
   constructor(parts: WatchParts) {
     this.#parts = parts;
@@ -126,6 +136,20 @@ export class RunawayWatch {
     const sentences = toCreepSentences(creep, target);
     onEvent({ kind: 'runaway', sentences });
     reported?.({ rule: 'creep', agent: '', sentences });
+  }
+
+  /** Counts an ended model call to detect cache misses. Their cost is recorded, and under any action also reported. */
+  countCacheUsage(call: Call, ended: ReportedCall): void {
+    const loss = this.#cacheMisses.count(ended);
+    if (loss === undefined) return;
+    const { metrics, onEvent, reported } = this.#parts;
+    const { agent, upstream } = call;
+    metrics.cacheLoss.at({ agent, upstream }).add(loss.micros);
+    this.onCacheLoss?.(call, loss.micros);
+    if (this.plan === undefined || !loss.isNews) return;
+    const sentences = toCacheSentences(loss, agent, toPlainName(call.model));
+    onEvent({ kind: 'runaway', sentences });
+    reported?.({ rule: 'cache_misses', agent, sentences });
   }
 
   /** Takes the provider's response head for a call. */

@@ -57,6 +57,7 @@ const DOCUMENT_ROWS: readonly BadPolicy[] = [
   ['what detects nothing enforces nothing', withTop({ spec: { anomaly: { action: 'Off' } } }), 'spec', '{"anomaly":{"action":"Off"}}', 'has nothing to enforce'],
   ['nor does the false that kubectl makes of Off', withTop({ spec: { anomaly: { action: false } } }), 'spec', '{"anomaly":{"action":false}}', 'has nothing to enforce'],
   ['an anomaly without action enforces nothing', withTop({ spec: { anomaly: {} } }), 'spec', '{"anomaly":{}}', 'has nothing to enforce'],
+  ['cache misses have no action of their own', withTop({ spec: { anomaly: { action: 'Alert', cacheMisses: 'Throttle' } } }), 'spec.anomaly.cacheMisses', '"Throttle"', 'action'],
   ['all tools allowed enforces nothing', withTop({ spec: { allowedTools: ['a', '*'] } }), 'spec', '{"allowedTools":["a","*"]}', 'has nothing to enforce'],
   ['defaults enforce nothing', withTop({ spec: { mode: 'Shadow', selector: {}, priority: 'Normal', failureMode: 'Share', restrictedTools: [] } }), 'spec', '{"mode"', 'has nothing to enforce'],
   ['an empty restrictedTools enforces nothing', withTop({ spec: { restrictedTools: [] } }), 'spec', '{"restrictedTools":[]}', 'has nothing to enforce'],

@@ -1,9 +1,11 @@
-// `make repeats`: how much of real agents' requests the sidecar recognizes, and so does not read again.
+// `make repeats`: how much of real agents' requests the sidecar recognizes, and so does not read again; and whether
+// the rule "cache misses" reports their conversations, as they are and with a broken cache.
 
 import { networkInterfaces } from 'node:os';
 import { atOnce } from '../../../lib/runtime/slices.ts';
 import { runsOf, scanOf } from '../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../sidecar/protocol/json/known-runs.ts';
+import { replay } from './cache-replay.ts';
 import { AGENTS, record } from './record.ts';
 
 if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
@@ -16,6 +18,7 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 const rows = [];
+const cacheRows = [];
 for (const agent of AGENTS) {
   const bodies = await record(agent);
   const known = new KnownRuns();
@@ -31,5 +34,15 @@ for (const agent of AGENTS) {
     recognized: percent(foundBytes / bytes),
     'if each byte were read once': percent(1 - largest / bytes),
   });
+  for (const hasTimestamp of [false, true]) {
+    const { lostShare, ...result } = await replay(agent.path, bodies, hasTimestamp);
+    cacheRows.push({
+      agent: agent.name,
+      timestamp: hasTimestamp,
+      ...result,
+      'spend lost': percent(lostShare),
+    });
+  }
 }
 console.table(rows);
+console.table(cacheRows);

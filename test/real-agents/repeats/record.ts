@@ -9,9 +9,12 @@ import { createHome, runInHome } from '../run-client.ts';
 type Agent = {
   readonly name: string;
   readonly command: readonly string[];
+  /** The path of its model calls at a sidecar. */
+  readonly path: string;
   run(line: string): ToolCall;
 };
 
+const MESSAGES = '/anthropic/v1/messages';
 const TURNS = 30;
 const SOURCES = 'sidecar/front-ends/http';
 
@@ -21,21 +24,27 @@ const OVER_HTTP = [
   'model_providers.http={name="http",base_url="https://api.openai.com/v1",env_key="OPENAI_API_KEY"}',
 ].flatMap((setting) => ['-c', setting]);
 
-const openClaw = (api: string, model: string): Agent => ({
+const openClaw = (api: string, model: string, path: string): Agent => ({
+  path,
   name: `OpenClaw (${api})`,
   command: ['openclaw', 'agent', 'exec', '--model', model, 'hello'],
   run: (command) => call('exec', { code: `text(await exec(${JSON.stringify({ command })}));` }),
 });
 
 export const AGENTS: readonly Agent[] = [
-  { name: 'Claude Code', command: CLAUDE_TOOLS, run: (command) => call('Bash', { command }) },
+  { name: 'Claude Code', command: CLAUDE_TOOLS, path: MESSAGES, run: (command) => call('Bash', { command }) },
   {
     name: 'Codex',
     command: [...CODEX_FUNCTIONS, ...OVER_HTTP, 'hello'],
+    path: '/openai/v1/responses',
     run: (cmd) => call('exec_command', { cmd }),
   },
-  openClaw('Anthropic', 'anthropic/claude-sonnet-5'),
-  openClaw('Gemini', 'google/gemini-3-flash-preview'),
+  openClaw('Anthropic', 'anthropic/claude-sonnet-5', MESSAGES),
+  openClaw(
+    'Gemini',
+    'google/gemini-3-flash-preview',
+    '/gemini/v1beta/models/gemini-3-flash-preview:generateContent',
+  ),
 ];
 
 /** Must run in the namespace of test/cli/capture/namespace.ts. */

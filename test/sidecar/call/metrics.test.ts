@@ -70,6 +70,7 @@ describe('the metrics of a process', () => {
       .at({ policy: 'agents/no-loops', action: 'Alert', rule: 'nothing_new', act: 'hold' })
       .add(1);
     metrics.creeps.at({ policy: 'agents/no-loops', upstream: 'crm', kind: 'Tool' }).add(1);
+    metrics.cacheLoss.at({ agent: 'coder', upstream: 'anthropic' }).add(1);
     metrics.approvalRequests.at({ policy: 'agents/ask-first' }).add(1);
     metrics.parkedCalls.observe((set) => set({}, 1));
     metrics.priorityWeight.observe((set) => set({ limits: 'cluster' }, 4));

@@ -21,7 +21,10 @@ const MODELS = { coder: 'claude-haiku-4-5', writer: 'claude-sonnet-4-5' } as con
 type Agent = keyof typeof MODELS;
 
 async function startAll() {
-  const [provider, browser] = await Promise.all([createProvider(), startChromium()]);
+  const [provider, browser] = await Promise.all([
+    createProvider({ behaviour: { cacheReadTokens: 10 } }),
+    startChromium(),
+  ]);
   const folder = createFolder({ 'policy.yaml': POLICY });
   const ports = ['--port', '0', '--health-port', '0', '--page-port', '0'];
   const serve = startOnTerminal(['serve', ...ports, '--policies', folder.pathOf('policy.yaml')], {
@@ -45,7 +48,7 @@ async function startAll() {
       body: JSON.stringify({
         model: MODELS[agent],
         max_tokens: 50,
-        messages: [{ role: 'user', content: `Say ${CANARY}` }],
+        messages: [{ role: 'user', content: `Say ${CANARY}, and then say it a second and a third time.` }],
       }),
     });
     await response.text();
@@ -102,6 +105,9 @@ it('the figures on the screen are those of the provider, and the code of the ter
   expect([await call('writer'), await call('writer')]).toEqual([200, 429]);
 
   await page.goto(`${url}?agent=coder&agentNamespace=default`);
+  const { inputTokens, cacheReadTokens } = meter.total({ account: `${CANARY}-coder` });
+  const cached = Math.floor((100 * cacheReadTokens) / (inputTokens + cacheReadTokens));
+  await shows(page.locator('dialog .facts'), new RegExp(`Cached input today\\s*${cached} %`));
   await page.getByRole('button', { name: 'Stop… coder' }).click();
   await confirm('Stopped coder');
   expect(await call('coder')).toBe(403);

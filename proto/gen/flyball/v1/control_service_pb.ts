@@ -225,8 +225,8 @@ export const SightingSchema: GenMessage<Sighting> = /*@__PURE__*/
  */
 export type Runaway = Message<"flyball.v1.Runaway"> & {
   /**
-   * The rule that detected it: nothing_new, hammering, explosion, ignored_wait or creep. With any other value the
-   * message is ignored.
+   * The rule that detected it: nothing_new, hammering, explosion, ignored_wait, creep or cache_misses. With any other
+   * value the message is ignored.
    *
    * @generated from field: string rule = 1;
    */

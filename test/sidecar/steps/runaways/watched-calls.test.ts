@@ -10,7 +10,10 @@ import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { historyOf, loop, POLL, poll, watching } from './loops.ts';
 
 /** Each answer costs $0.015. */
-const ANSWER = JSON.stringify({ choices: [], usage: { prompt_tokens: 100_000, completion_tokens: 0 } });
+const ANSWER = JSON.stringify({
+  choices: [],
+  usage: { prompt_tokens: 200_000, prompt_tokens_details: { cached_tokens: 200_000 }, completion_tokens: 0 },
+});
 
 async function startWatched(policies: string, status = 200, headers = {}) {
   const provider = await startRecorder((response) =>

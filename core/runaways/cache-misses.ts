@@ -1,0 +1,135 @@
+// The rule "cache misses": a conversation keeps paying the full price for a prefix that it has just sent. It judges
+// calls after their end, so it can only report.
+//
+// A call repeats the whole prompt of the call before it, and should read that much from the provider's cache. The rule
+// compares the two usage reports, and so finds a miss whatever its cause.
+
+import { wholeInputTokens } from '../call/counted-tokens.ts';
+import type { Usage } from '../call/usage.ts';
+import { mix } from '../common/hash-string.ts';
+import { costMicros } from '../prices/bill.ts';
+import type { Price } from '../prices/price.ts';
+import { RecentTable } from './recent-table.ts';
+import { MAX_SUBJECTS } from './runaway-rules.ts';
+
+/**
+ * Hashes that link the calls of a conversation: a call's `previous` is the `own` of the call that it continues. They
+ * cover the model's responses, so they survive a change to the system prompt or the tools.
+ */
+export type TurnLink = { readonly own: number; readonly previous: number | undefined };
+
+/** A call that has ended with a full usage report. */
+export type ReportedCall = {
+  /** Hash of the caller, the upstream and the model. */
+  readonly scope: number;
+  readonly link: TurnLink;
+  readonly sentMs: number;
+  readonly usage: Usage;
+  readonly price: Price;
+};
+
+/** A miss in a conversation that keeps missing. */
+export type CacheLoss = {
+  /** The loss of this call, and of the recent misses that were not returned before. */
+  readonly micros: number;
+  /** The misses and the loss of the conversation so far. */
+  readonly calls: number;
+  readonly totalMicros: number;
+  /** True for the first loss, and whenever the total has grown tenfold. */
+  readonly isNews: boolean;
+};
+
+/** The largest minimum for a cached prefix at Anthropic, OpenAI and Gemini. Less may be uncacheable, or rounding. */
+const MIN_MISSED_TOKENS = 4_096;
+/** At a tenth of the price for cached input, this much already doubles the cost of a prefix. */
+const MIN_MISSED_SHARE = 0.1;
+
+/** The shortest lifetime at those providers, and that of Anthropic's and Bedrock's longer cache. */
+const LIFETIME_MS = 300_000;
+const HOUR_LIFETIME_MS = 3_600_000;
+
+/** A single miss is normal, for example after a new tool was loaded. So many of the last WINDOW calls are not. */
+const MISSES = 3;
+const WINDOW = 5;
+
+type SentPrompt = {
+  readonly tokens: number;
+  readonly expiresMs: number;
+  readonly misses: Misses | undefined;
+};
+
+export class CacheMisses {
+  readonly #prompts = new RecentTable<SentPrompt>(MAX_SUBJECTS);
+
+  /** Counts a call. Undefined unless it missed the cache, and its conversation keeps doing so. */
+  count({ scope, link, sentMs, usage, price }: ReportedCall): CacheLoss | undefined {
+    const tokens = wholeInputTokens(usage);
+    if (tokens < MIN_MISSED_TOKENS || !isOnePrompt(usage) || !hasCachePrice(price)) return undefined;
+    const before = link.previous === undefined ? undefined : this.#prompts.get(mix(scope, link.previous));
+    const misses = before && (before.misses ?? new Misses());
+    this.#remember(mix(scope, link.own), { tokens, expiresMs: sentMs + lifetimeOf(usage), misses }, sentMs);
+    // A prompt that has shrunk was compacted.
+    if (before === undefined || sentMs >= before.expiresMs || tokens < before.tokens) return undefined;
+    const missed = before.tokens - usage.cacheReadTokens;
+    const isMiss = missed >= Math.max(MIN_MISSED_TOKENS, MIN_MISSED_SHARE * before.tokens);
+    return misses?.add(isMiss ? lostMicros(price, usage, missed) : 0);
+  }
+
+  /** Conversations that are alike can share a key. The smaller prompt is kept, so that no loss is invented. */
+  #remember(key: number, prompt: SentPrompt, nowMs: number): void {
+    const other = this.#prompts.get(key);
+    if (other === undefined || nowMs >= other.expiresMs || prompt.tokens <= other.tokens)
+      this.#prompts.set(key, prompt);
+  }
+}
+
+/** The misses of one conversation. */
+class Misses {
+  /** The loss of each of the last calls; 0 for a hit. */
+  readonly #recent: { readonly micros: number; isCounted: boolean }[] = [];
+  #calls = 0;
+  #totalMicros = 0;
+  #notifiedMicros = 0;
+
+  add(lost: number): CacheLoss | undefined {
+    if (this.#recent.push({ micros: lost, isCounted: false }) > WINDOW) this.#recent.shift();
+    const misses = this.#recent.filter(({ micros }) => micros > 0);
+    if (lost === 0 || misses.length < MISSES) return undefined;
+    let micros = 0;
+    for (const miss of misses.filter(({ isCounted }) => !isCounted)) {
+      miss.isCounted = true;
+      micros += miss.micros;
+      this.#calls += 1;
+    }
+    this.#totalMicros += micros;
+    const isNews = this.#totalMicros >= 10 * this.#notifiedMicros;
+    if (isNews) this.#notifiedMicros = this.#totalMicros;
+    return { micros, calls: this.#calls, totalMicros: this.#totalMicros, isNews };
+  }
+}
+
+/** False if the counts are sums over several prompts, or include what the provider's own tools have read. */
+function isOnePrompt({ parts, summedChoices, webSearches, mapsSearches, fileSearches }: Usage): boolean {
+  return parts === undefined && !summedChoices && !webSearches && !mapsSearches && !fileSearches;
+}
+
+function hasCachePrice({ guessedFrom, cachedInputMicrosPerMTok, inputMicrosPerMTok }: Price): boolean {
+  return guessedFrom === undefined && cachedInputMicrosPerMTok < inputMicrosPerMTok;
+}
+
+function lifetimeOf({ cacheWriteTokens, hourCacheWriteTokens }: Usage): number {
+  return cacheWriteTokens > 0 && hourCacheWriteTokens === cacheWriteTokens ? HOUR_LIFETIME_MS : LIFETIME_MS;
+}
+
+/** How much less the call would have cost with `missed` more tokens from the cache. Writes follow reads in a prompt. */
+function lostMicros(price: Price, usage: Usage, missed: number): number {
+  const paid = { ...usage, media: undefined };
+  const written = Math.min(missed, usage.cacheWriteTokens);
+  const withHit = {
+    ...paid,
+    cacheReadTokens: usage.cacheReadTokens + missed,
+    cacheWriteTokens: usage.cacheWriteTokens - written,
+    inputTokens: usage.inputTokens - (missed - written),
+  };
+  return Math.max(0, costMicros(price, paid) - costMicros(price, withHit));
+}

@@ -1,0 +1,45 @@
+// The step that gives ended model calls to the rule "cache misses". It never objects to a call.
+
+import type { Call } from '../../../core/call/call.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import type { ReportedCall } from '../../../core/runaways/cache-misses.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import { type AdmissionStep, type CallEnd, onCallEnd } from '../../call/admission-step.ts';
+import type { RunawayWatch } from './runaway-watch.ts';
+
+/** Watches every model call whose turn was read. */
+export function cacheMisses(watch: RunawayWatch, clock: Clock): AdmissionStep {
+  return {
+    begin: (admission) =>
+      admission.content.model?.turn && {
+        judge: () => undefined,
+        decided: (denial) => {
+          const [pending] = admission.calls;
+          const { model } = admission.content;
+          const link = model?.turn?.link;
+          if (denial !== undefined || pending === undefined || link === undefined) return;
+          // A later step may have changed the model, so the call is read only now.
+          const { call } = pending.request;
+          const price = model?.priceOf(call.model);
+          if (price !== undefined)
+            onCallEnd(pending, toCounter(watch, call, { link, price, sentMs: clock.nowMs() }));
+        },
+      },
+  };
+}
+
+/** A function of its own, so that the callback refers to nothing of the request. */
+function toCounter(
+  watch: RunawayWatch,
+  call: Call,
+  sent: Omit<ReportedCall, 'scope' | 'usage'>,
+): (end: CallEnd) => void {
+  return (end) => {
+    if (end === 'abandoned' || end.usage === undefined || end.estimated) return;
+    const { usage } = end;
+    const { tenant, agent, user, session, subagent, upstream, model } = call;
+    // A router may serve one requested model with several, each of which has a cache of its own.
+    const names = [tenant, agent, user, session, subagent?.id, upstream, model, usage.model];
+    watch.countCacheUsage(call, { ...sent, usage, scope: hashString(names.join('\n')) });
+  };
+}

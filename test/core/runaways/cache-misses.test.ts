@@ -1,0 +1,129 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import type { Usage } from '../../../core/call/usage.ts';
+import { FREE, type Price } from '../../../core/prices/price.ts';
+import { CacheMisses } from '../../../core/runaways/cache-misses.ts';
+
+/** Dollars per million tokens: 3 for input, 0.30 for a read, 3.75 or 6 for a write. */
+const PRICE: Price = {
+  ...FREE,
+  inputMicrosPerMTok: 3_000_000,
+  cachedInputMicrosPerMTok: 300_000,
+  cacheWriteMicrosPerMTok: 3_750_000,
+  hourCacheWriteMicrosPerMTok: 6_000_000,
+};
+
+type Turn = {
+  readonly tokens?: number;
+  readonly read?: number;
+  readonly afterMs?: number;
+  readonly scope?: number;
+  readonly price?: Price;
+  readonly usage?: Partial<Usage>;
+};
+
+/** Plays one conversation. By default a prompt has 100,000 tokens, and misses the cache 10 s after the one before. */
+function play(turns: readonly Turn[], rule = new CacheMisses()) {
+  let sentMs = 0;
+  return turns.map(
+    ({ tokens = 100_000, read = 0, afterMs = 10_000, scope = 1, price = PRICE, usage }, at) => {
+      sentMs += afterMs;
+      return rule.count({
+        scope,
+        link: { own: at, previous: at === 0 ? undefined : at - 1 },
+        sentMs,
+        price,
+        usage: {
+          inputTokens: tokens - read,
+          cacheReadTokens: read,
+          cacheWriteTokens: 0,
+          outputTokens: 9,
+          ...usage,
+        },
+      });
+    },
+  );
+}
+
+const lost = (turns: readonly Turn[]): number =>
+  play(turns).reduce((sum, loss) => sum + (loss?.micros ?? 0), 0);
+const times = (count: number, turn: (at: number) => Turn): Turn[] =>
+  Array.from({ length: count }, (_, at) => turn(at));
+const HIT = { read: 100_000 };
+const WRITTEN = { inputTokens: 0, cacheWriteTokens: 100_000 };
+const FOR_AN_HOUR = { ...WRITTEN, hourCacheWriteTokens: 100_000 };
+
+it('the third miss reports all three, and each later one its own loss', () => {
+  expect(play(times(5, () => ({})))).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    { micros: 810_000, calls: 3, totalMicros: 810_000, isNews: true },
+    { micros: 270_000, calls: 4, totalMicros: 1_080_000, isNews: false },
+  ]);
+});
+
+it('people are notified again whenever the loss has grown tenfold', () => {
+  const news = play(times(400, () => ({}))).filter((loss) => loss?.isNews);
+  expect(news.map((loss) => loss?.calls)).toEqual([3, 30, 300]);
+});
+
+it.each<[string, Turn[], number]>([
+  ['rewritten each time, at the price of a write', times(4, () => ({ usage: WRITTEN })), 3 * 345_000],
+  ['of which only the start is read', times(4, () => ({ read: 80_000 })), 3 * 54_000],
+  ['that grows, without its new tokens', times(4, (at) => ({ tokens: 10_000 * (at + 1) })), 162_000],
+  ['missed by every second call', times(7, (at) => (at % 2 ? {} : HIT)), 810_000],
+  ['cached for an hour', times(4, () => ({ afterMs: 600_000, usage: FOR_AN_HOUR })), 3 * 570_000],
+])('the loss of a prefix %s', (_, turns, micros) => {
+  expect(lost(turns)).toBe(micros);
+});
+
+it.each<[string, (at: number) => Turn]>([
+  ['below the minimum size of a cache entry', () => ({ tokens: 4_095 })],
+  ['of which a few tokens are not read', () => ({ tokens: 20_000, read: 16_000 })],
+  ['of which less than a tenth is not read', () => ({ read: 90_001 })],
+  ['after the lifetime of the cache', () => ({ afterMs: 300_000 })],
+  ['after the lifetime of the longer cache', () => ({ afterMs: 3_600_000, usage: FOR_AN_HOUR })],
+  ['after a compaction', (at) => ({ tokens: 100_000 - at })],
+  ['after a change of model', (at) => ({ scope: at % 2 })],
+  ['that miss now and then', (at) => (at % 3 ? HIT : {})],
+  [
+    'for a model without a cache price',
+    () => ({ usage: WRITTEN, price: { ...PRICE, cachedInputMicrosPerMTok: 3e6 } }),
+  ],
+  ['for a model with a guessed price', () => ({ price: { ...PRICE, guessedFrom: 'other' } })],
+  ["that include the provider's searches", () => ({ usage: { webSearches: 1 } })],
+  ['that the provider ran in several parts', () => ({ usage: { parts: [] } })],
+])('nothing is reported for prompts %s', (_, turn) => {
+  expect(lost(times(20, turn))).toBe(0);
+});
+
+it('of two conversations that look alike, the larger one causes no loss in the smaller', () => {
+  const rule = new CacheMisses();
+  const losses = times(9, () => ({})).flatMap((_, at) =>
+    [10_000 * (at + 1), 10_000 * (at + 1) + 9_000].map((tokens) => {
+      const read = at === 0 ? 0 : tokens - 10_000;
+      const usage = {
+        inputTokens: tokens - read,
+        cacheReadTokens: read,
+        cacheWriteTokens: 0,
+        outputTokens: 0,
+      };
+      return rule.count({ scope: 1, link: { own: at, previous: at - 1 }, sentMs: at, price: PRICE, usage });
+    }),
+  );
+  expect(losses.filter(Boolean)).toEqual([]);
+});
+
+it('the loss never exceeds what the uncached input cost above the price of a read', () => {
+  const turn = fc.tuple(fc.nat(200_000), fc.nat(100)).map(([tokens, percent]) => ({
+    tokens,
+    read: Math.floor((tokens * percent) / 100),
+  }));
+  fc.assert(
+    fc.property(fc.array(turn, { maxLength: 40, size: 'max' }), (turns) => {
+      const most = turns.reduce((sum, { tokens, read }) => sum + Math.ceil(2.7 * (tokens - read)), 0);
+      expect(lost(turns)).toBeLessThanOrEqual(most);
+    }),
+  );
+});
