@@ -10,7 +10,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 const MAX_LINE = 1_200;
 
 const CANNOT_ANSWER =
-  'nobody can answer here: start flyball run or serve on a terminal, or with --confirmation none (docs/guides/tools-and-approvals.md#require-approval)';
+  'nobody can answer here: start flyball run or serve on a terminal, or with a code of your own (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
 /** Says which agent waits for what, and how to answer. Tool arguments are omitted, because this text may be logged. */
 export function describeWaiting(

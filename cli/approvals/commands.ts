@@ -43,8 +43,7 @@ const DENIES =
   'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used.\n' +
   'The exit code is 1 if the request has ended or is used.';
 
-const CODE =
-  '\nA flyball run or serve needs the code that its terminal showed at its start. It is read from standard input.';
+const CODE = '\nA flyball run or serve needs its confirmation code. It is read from standard input.';
 
 export const approvals = adminCommand({
   name: 'approvals',

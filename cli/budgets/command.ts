@@ -39,7 +39,7 @@ export const budget = adminCommand({
   exitCodes: { 1: 'the change was rejected' },
   flyball: {
     usage: toUsage('[--control URL]'),
-    description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs the code that its terminal showed. It is read from standard input.`,
+    description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs its confirmation code. It is read from standard input.`,
     examples: [
       ['flyball budget add daily-budget 2.50 --agent coder', '$2.50 more for coder today'],
       ['flyball budget reset daily-budget --agent coder', 'its whole limit is left again'],

@@ -13,7 +13,11 @@ import type { LocalSidecar } from './local-sidecars.ts';
 export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
 const NO_TERMINAL =
-  'had no terminal to show a code on. End it first; with --confirmation none it needs no code';
+  'had no terminal to show a code on. End it first; with --confirmation sha256:HASH or --confirmation none it needs no terminal: docs/guides/stops-and-runaways.md#the-confirmation-code';
+
+/** Every process rejects this as a code, and accepts it if it needs none. */
+const NO_CODE = '-';
+const MAX_CODE = 256;
 
 /**
  * Posts `path` to each sidecar. Prompts for codes until `needed` sidecars have accepted, or the user enters an empty
@@ -27,18 +31,22 @@ export async function postConfirmed(
 ): Promise<ConfirmedResults> {
   const results = new Map<LocalSidecar, ViewResponse>();
   let open = sidecars;
-  for (let code = '-'; code !== '' && open.length > 0; ) {
+  for (let code = NO_CODE; code !== '' && open.length > 0; ) {
     const before = open.length;
     for (const sidecar of open)
       results.set(sidecar, await postAction(sidecar.origin, path, { [CODE_HEADER]: code }));
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
     const done = [...results.values()].filter(({ kind }) => kind === 'answered');
     if (open.length === 0 || done.length >= needed) break;
-    if (code !== '-' && open.length === before) terminal.err('that is not the code\n');
+    if (code !== NO_CODE && open.length === before) terminal.err('that is not the code\n');
     const line = await terminal.readLine(
-      `code that ${open.map(({ name }) => name).join(' or ')} showed at its start (if its agent hides it: Ctrl-Z there, then fg): `,
+      `Enter the confirmation code of ${open.map(({ name }) => name).join(' or ')} (if an agent hides it: Ctrl-Z there, then fg): `,
     );
-    code = line.replaceAll(/[^0-9A-Za-z]/g, '').slice(0, 64);
+    // The code is sent in a header.
+    code = line
+      .replaceAll(/[^ -~]/g, '')
+      .trim()
+      .slice(0, MAX_CODE);
   }
   return {
     answers: [...results.values()].flatMap((fetched) => (fetched.kind === 'answered' ? [fetched.body] : [])),
@@ -54,7 +62,6 @@ function statusOf(fetched: ViewResponse | undefined): number | undefined {
 
 function causeOf(fetched: ViewResponse): string {
   const status = statusOf(fetched);
-  if (status === 401)
-    return 'needs the code that its terminal showed at its start. Only a person can do this';
+  if (status === 401) return 'needs its confirmation code. Only a person can do this';
   return status === 403 ? NO_TERMINAL : 'did not do it: see its terminal, and try again';
 }

@@ -1,22 +1,39 @@
 // The confirmation code at the start of `run` and `serve`.
 
-import { oneOf } from '../../lib/runtime/setting-parsers.ts';
+import { hash } from 'node:crypto';
+import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import { type Confirmation, createCode } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
+
+export type ConfirmationSetting = 'code' | 'none' | `sha256:${string}`;
+
+const HASH_PREFIX = 'sha256:';
+const HINT = 'code, none, or sha256: followed by the 64 hexadecimal digits of the hash of your own code';
+
+/** What a shell hashes if the variable with the code is not set. */
+const EMPTY_CODES = ['', '\n'];
+
+const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
+  if (text === 'code' || text === 'none') return { kind: 'valid', value: text };
+  const sha256 = /^sha256:([\da-f]{64})$/i.exec(text)?.[1]?.toLowerCase();
+  if (sha256 === undefined) return { kind: 'invalid', problem: `is unknown; write ${HINT}` };
+  return EMPTY_CODES.some((code) => hash('sha256', code) === sha256)
+    ? { kind: 'invalid', problem: 'is the hash of an empty code; hash a long random code' }
+    : { kind: 'valid', value: `${HASH_PREFIX}${sha256}` };
+};
 
 export const CONFIRMATION = {
   flag: '--confirmation',
   env: 'FLYBALL_CONFIRMATION',
-  parser: oneOf(['code', 'none']),
+  parser: { form: 'code|none|sha256:HASH', hint: HINT, secret: false, parse },
   default: 'code',
-  doc: 'Who may lift a stop or allow more: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
+  doc: 'Who may lift a stop or allow more: a person who types the code that the terminal shows at the start (code), a person who types the code that has this SHA-256 hash (sha256:HASH, for a service), or any program on this machine (none).',
 } as const;
-
-export type ConfirmationSetting = 'code' | 'none';
 
 /** The confirmation that this process will require. A code is created only if a terminal can show it. */
 export function chooseConfirmation(setting: ConfirmationSetting, terminal: Terminal): Confirmation {
   if (setting === 'none') return { kind: 'none' };
+  if (setting !== 'code') return { kind: 'hash', sha256: setting.slice(HASH_PREFIX.length) };
   return terminal.isErrOnScreen() ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
 }
 

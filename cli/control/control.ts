@@ -32,7 +32,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'Who may use the buttons of the page: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
+    doc: 'Who may use the buttons of the page: a person who types the code that the terminal shows at the start (code), a person who types the code that has this SHA-256 hash (sha256:HASH), or any program on this machine (none).',
   },
 } as const;
 

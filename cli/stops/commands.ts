@@ -117,7 +117,7 @@ export const resume = adminCommand({
     description:
       'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
       'name stays stopped. The exit code is 1 if there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
-      'A flyball run or serve that has the stop needs the code that its terminal showed at its start. It is read from standard input.',
+      'A flyball run or serve that has the stop needs its confirmation code. It is read from standard input.',
     examples: [['flyball resume --agent claude', 'its next call passes']],
     table: { ...TARGET_FLAGS, ...CONTROL },
   },

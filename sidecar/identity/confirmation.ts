@@ -1,7 +1,7 @@
-// The confirmation code, which distinguishes the person at a terminal from an agent that runs as the same user. The
-// code exists only in this process's memory and on that screen.
+// The confirmation code, which distinguishes a person from an agent that runs as the same user. The code is in no file
+// or variable: either this process creates it and shows it on its terminal, or the process knows only its hash.
 
-import { randomInt, timingSafeEqual } from 'node:crypto';
+import { hash, randomInt, timingSafeEqual } from 'node:crypto';
 import { ALPHABET } from '../../core/common/base32.ts';
 
 export const CODE_HEADER = 'flyball-code';
@@ -9,9 +9,15 @@ export const CODE_HEADER = 'flyball-code';
 /** 50 bits cannot be guessed, so wrong codes cause no lockout. An agent could abuse a lockout against the person. */
 const CODE_LENGTH = 10;
 
-/** `unseen`: there was no terminal to show a code on, so every code is wrong. `none`: no code is needed. */
+/**
+ * - `code`: this process created the code.
+ * - `hash`: the user chose the code. `sha256` is its hash, in lower-case hexadecimal.
+ * - `unseen`: there was no terminal to show a code on, so every code is wrong.
+ * - `none`: no code is needed.
+ */
 export type Confirmation =
   | { readonly kind: 'code'; readonly code: string }
+  | { readonly kind: 'hash'; readonly sha256: string }
   | { readonly kind: 'unseen' | 'none' };
 
 /** A new code, as it is shown: `7K3QM-X92PD`. */
@@ -20,8 +26,13 @@ export function createCode(): string {
   return characters.toSpliced(CODE_LENGTH / 2, 0, '-').join('');
 }
 
-/** Letter case, spaces and dashes do not count, and O, I and L are read as the digits that they look like. */
+/**
+ * A code that the user chose must match exactly. In a created code, letter case, spaces and dashes do not count, and O,
+ * I and L are read as the digits that they look like.
+ */
 export function isConfirmed(confirmation: Confirmation, typed: string): boolean {
+  // The hash is no secret, so the comparison need not take constant time.
+  if (confirmation.kind === 'hash') return hash('sha256', typed) === confirmation.sha256;
   if (confirmation.kind !== 'code') return confirmation.kind === 'none';
   const [right, given] = [toPlain(confirmation.code), toPlain(typed)];
   return right.length === given.length && timingSafeEqual(right, given);

@@ -1,12 +1,12 @@
-// Access to the page of `run` and `serve`: anyone on this machine may read, and only the person at the terminal may
-// act.
+// Access to the page of `run` and `serve`: anyone on this machine may read, and only a person who has the
+// confirmation code may act.
 
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../web/server/access.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 
-const PROOFS = { code: 'code', none: 'none', unseen: 'never' } as const;
+const PROOFS = { code: 'code', hash: 'code', none: 'none', unseen: 'never' } as const;
 
 const DENIALS = {
   host: { status: 403, detail: 'This page is for this machine alone: open it as 127.0.0.1 or localhost.' },
@@ -14,15 +14,16 @@ const DENIALS = {
     status: 403,
     detail: 'This process has no terminal, and so no confirmation code: the page is read-only.',
   },
-  missing: { status: 401, detail: 'Only a person can do this: give the code that the terminal shows.' },
-  wrong: { status: 401, detail: 'That is not the code that the terminal shows.' },
+  missing: { status: 401, detail: 'Only a person can do this: enter the confirmation code.' },
+  wrong: { status: 401, detail: 'That is not the confirmation code.' },
 } as const satisfies Record<string, AccessDenial>;
 
 /** `name` is recorded as the person who has the code. */
 export function createLoopbackAccess(confirmation: Confirmation, name: string): PageAccess {
   const viewer: Viewer = { name, reads: 'all', acts: confirmation.kind === 'unseen' ? new Set() : 'all' };
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {
-    if (confirmation.kind !== 'code') return confirmation.kind === 'none' ? undefined : DENIALS.unseen;
+    if (confirmation.kind === 'none') return undefined;
+    if (confirmation.kind === 'unseen') return DENIALS.unseen;
     if (typeof code !== 'string' || code === '') return DENIALS.missing;
     return isConfirmed(confirmation, code) ? undefined : DENIALS.wrong;
   };

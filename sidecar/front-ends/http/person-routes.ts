@@ -36,7 +36,7 @@ export function servePersonRoute(
   else
     send(401, {
       status: 401,
-      detail: `Only a person can do this: ${CODE_HEADER} needs the code that the terminal shows.`,
+      detail: `Only a person can do this: ${CODE_HEADER} needs the confirmation code.`,
     });
   return true;
 }

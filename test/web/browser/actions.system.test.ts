@@ -149,7 +149,7 @@ it('on a laptop each action asks for the code of the terminal, and a wrong one d
   const { page } = stage;
   await stage.visit();
   const enter = async (code: string): Promise<void> => {
-    await page.getByLabel('Code that the terminal').fill(code);
+    await page.getByLabel('Confirmation code').fill(code);
     await page.keyboard.press('Enter');
   };
   await page.getByRole('button', { name: ALLOW }).click();

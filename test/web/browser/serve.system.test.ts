@@ -97,7 +97,7 @@ it('the figures on the screen are those of the provider, and the code of the ter
   }
 
   const confirm = async (message: string): Promise<void> => {
-    await page.getByLabel('Code that the terminal').pressSequentially(`${code}\n`);
+    await page.getByLabel('Confirmation code').pressSequentially(`${code}\n`);
     await shows(page.getByRole('status'), message);
   };
   await page.getByRole('button', { name: 'Allow more… for writer' }).click();

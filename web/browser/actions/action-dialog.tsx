@@ -134,9 +134,7 @@ function FormDialog({ title, verb, toChange, children }: FormDialogProps) {
     <Dialog kind="ask" title={title} onClose={closeDialog}>
       <Form verb={verb} onSubmit={submit} onCancel={closeDialog}>
         {children}
-        {needsCode() && (
-          <Field label="Code that the terminal of flyball shows" name="code" spellcheck={false} required />
-        )}
+        {needsCode() && <Field label="Confirmation code" name="code" spellcheck={false} required />}
       </Form>
     </Dialog>
   );

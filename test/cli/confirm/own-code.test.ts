@@ -1,0 +1,44 @@
+// A confirmation code that the user chose, of which the process knows only the hash.
+
+import { hash } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { CONFIRMATION, chooseConfirmation, describeCode } from '../../../cli/confirm/shown-code.ts';
+import { isConfirmed } from '../../../sidecar/identity/confirmation.ts';
+import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
+
+const CODE = 'Correct horse, battery-staple';
+const parse = (text: string) => CONFIRMATION.parser.parse(text);
+
+function confirmationOf(text: string) {
+  const parsed = parse(text);
+  if (parsed.kind !== 'valid') throw new Error(parsed.problem);
+  return chooseConfirmation(parsed.value, { isErrOnScreen: () => false });
+}
+
+it('accepts only the exact code, and not its hash', () => {
+  const sha256 = hash('sha256', CODE);
+  const confirmation = confirmationOf(`sha256:${sha256.toUpperCase()}`);
+  const typed = [CODE, CODE.toLowerCase(), sha256, '', '-'];
+  expect(typed.filter((each) => isConfirmed(confirmation, each))).toEqual([CODE]);
+  expect(describeCode(confirmation)).toBe('');
+});
+
+it('lets the web UI of a service act with the code', async () => {
+  const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', CODE)}`), 'ann');
+  const act = (code?: string) => access.actor({ headers: { host: 'localhost', 'flyball-code': code } });
+  expect(access.proof).toBe('code');
+  expect(await Promise.all([CODE, 'wrong', undefined].map(act))).toMatchObject([
+    { name: 'ann', acts: 'all' },
+    { status: 401 },
+    { status: 401 },
+  ]);
+});
+
+it.each([
+  ['sha256:', '64 hexadecimal digits'],
+  [`sha256:${hash('sha256', CODE)} *stdin`, '64 hexadecimal digits'],
+  [`sha256:${hash('sha256', '')}`, 'empty code'],
+  [`sha256:${hash('sha256', '\n')}`, 'empty code'],
+])('rejects %s', (text, problem) => {
+  expect(parse(text)).toEqual({ kind: 'invalid', problem: expect.stringContaining(problem) });
+});
