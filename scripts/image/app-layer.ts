@@ -1,7 +1,7 @@
 // The image layer with Flyball itself, as `make build` builds it.
 
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { MAIN } from '../bundle/program-bundle.ts';
 import { writeDist } from '../bundle/write-dist.ts';
 import type { Image } from './oci-image.ts';
@@ -25,4 +25,9 @@ export async function createAppLayer(directory: string, libraries = findSystemLi
   for (const file of ['package.json', 'LICENSE'])
     cpSync(new URL(`../../${file}`, import.meta.url), join(app, file));
   await writeDist(app, { components: describeSystemLibraries(libraries) });
+  // For `docker exec`, which ignores the entry point. The image has no shell to run bin/flyball.
+  const command = join(directory, 'usr/local/bin/flyball');
+  mkdirSync(dirname(command), { recursive: true });
+  writeFileSync(command, `#!/usr/local/bin/node\nimport('/app/${MAIN}');\n`);
+  chmodSync(command, 0o755);
 }

@@ -28,9 +28,12 @@ export function createNodeLayer(
   for (const file of COMMON_LICENSES.filter(existsSync)) copy(file, file);
   writeFileSync(join(directory, 'usr/share/doc/sources.txt'), describeSources(libraries));
   mkdirSync(join(directory, 'etc'), { recursive: true });
-  mkdirSync(join(directory, 'tmp'), { recursive: true });
-  // Set the mode afterwards, because the builder's umask would apply to mkdir.
-  chmodSync(join(directory, 'tmp'), 0o1777);
+  // A new Docker volume takes the mode of the folder that it is mounted on.
+  for (const folder of ['tmp', 'var/lib/flyball']) {
+    mkdirSync(join(directory, folder), { recursive: true });
+    // Set the mode afterwards, because the builder's umask would apply to mkdir.
+    chmodSync(join(directory, folder), 0o1777);
+  }
   writeFileSync(join(directory, 'etc/nsswitch.conf'), 'hosts: files dns\n');
   writeFileSync(join(directory, 'etc/passwd'), 'nobody:x:65534:65534:nobody:/:/\n');
 }

@@ -7,6 +7,8 @@ import {
   createReadStream,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -41,9 +43,27 @@ type Descriptor = { readonly mediaType: string; readonly digest: string; readonl
 
 const OCI = 'application/vnd.oci.image';
 
-/** Writes an image for this machine's processor. Its layers are not compressed, so it is quick to write and to load. */
+/**
+ * Writes an image for this machine's processor, which `docker load` takes too. Its layers are not compressed, so it is
+ * quick to write and to load.
+ */
 export function writeImage(image: Image, file: string): Promise<void> {
-  return writeLayout(image.name, file, (blobs) => addManifest(blobs, image, OWN_ARCHITECTURE, false));
+  return writeLayout(image.name, file, async (blobs) => {
+    const manifest = await addManifest(blobs, image, OWN_ARCHITECTURE, false);
+    addDockerManifest(join(blobs, '../..'), image.name, manifest);
+    return manifest;
+  });
+}
+
+/** Docker's classic image store ignores the OCI index, and reads manifest.json. */
+function addDockerManifest(folder: string, name: string, manifest: Descriptor): void {
+  const pathOf = ({ digest }: Descriptor): string => `blobs/${digest.replace(':', '/')}`;
+  const { config, layers } = JSON.parse(readFileSync(join(folder, pathOf(manifest)), 'utf8')) as {
+    readonly config: Descriptor;
+    readonly layers: readonly Descriptor[];
+  };
+  const entry = { Config: pathOf(config), RepoTags: [name], Layers: layers.map(pathOf) };
+  writeFileSync(join(folder, 'manifest.json'), JSON.stringify([entry]));
 }
 
 /** Writes an image for a registry. Its layers are compressed, so a push changes no digest. */
@@ -80,7 +100,7 @@ async function writeLayout(
     const index = { schemaVersion: 2, manifests: [{ ...(await add(blobs)), annotations }] };
     writeFileSync(join(folder, 'index.json'), JSON.stringify(index));
     writeFileSync(join(folder, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}');
-    writeTar(file, folder, ['oci-layout', 'index.json', 'blobs']);
+    writeTar(file, folder, readdirSync(folder).sort());
   } finally {
     rmSync(folder, { recursive: true });
   }
