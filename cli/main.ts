@@ -14,6 +14,9 @@ const FLYBALL: Omit<Program, 'commands'> = {
   start: 'flyball run --budget 2 -- python agent.py',
 };
 
+/** Two folders above the bundle. */
+const PACKAGE_ROOT = new URL('../../', import.meta.url);
+
 /** The first argument if the program was started as kubectl-flyball. */
 const KUBE = 'kube';
 
@@ -23,9 +26,9 @@ const KUBE = 'kube';
 async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;
   const isInPod = command === 'serve' ? FLYBALL_POD_STATE : command === 'operator' && KUBERNETES_SERVICE_HOST;
-  if (!isInPod) return createProcessTerminal();
+  if (!isInPod) return createProcessTerminal(PACKAGE_ROOT);
   const { openPodTerminal } = await import('./terminal/pod-terminal.ts');
-  return openPodTerminal(createProcessTerminal(), command === 'serve' ? 'sidecar' : 'operator');
+  return openPodTerminal(createProcessTerminal(PACKAGE_ROOT), command === 'serve' ? 'sidecar' : 'operator');
 }
 
 async function main(args: readonly string[]): Promise<number> {
@@ -36,9 +39,8 @@ async function main(args: readonly string[]): Promise<number> {
   return runProgram(KUBECTL_FLYBALL, args.slice(1), host);
 }
 
-/** Reads the version from package.json, two folders above the bundle. */
 function version(): string {
-  const manifest: unknown = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+  const manifest: unknown = JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8'));
   return typeof manifest === 'object' && manifest !== null && 'version' in manifest
     ? String(manifest.version)
     : 'unknown';

@@ -51,7 +51,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
 
   it('shows the limits that hold for a pod, and why one of its calls was decided as it was', async () => {
     expect(await plugin('explain', 'deployment/code-review', '-n', 'agents')).toMatch(
-      /^agents\/code-review +calls/m,
+      /^agents\/code-review\/calls /m,
     );
     const [pod = ''] = (await flyball.kubectl('get', 'pods', '-n', 'agents', '-o', 'name')).split('\n');
     const ask =

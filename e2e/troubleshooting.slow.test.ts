@@ -101,7 +101,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     await expect.poll(() => callFrom(POD), PATIENT).toMatchObject({ status: 429 });
     const { decision: DECISION } = await callFrom(POD);
     const printed = await read('docs/help/troubleshooting.md#my-agent-gets-429', { POD, DECISION });
-    expect(printed).toMatch(/^agents\/code-review +calls/m);
+    expect(printed).toMatch(/^agents\/code-review\/calls /m);
     expect(printed).toContain('for agent code-review in agents');
     await flyball.apply('policy.yaml');
     await expect.poll(() => callFrom(POD), PATIENT).toMatchObject({ status: 200 });

@@ -192,13 +192,15 @@ function chooseBucket(
     buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));
   const [first, ...others] = buckets.filter((bucket) => !isDouble(bucket));
   if (first !== undefined && others.length === 0) return first;
+  const form =
+    new Set(buckets.map(({ ruleId }) => partsOfRule(ruleId).namespace)).size > 1 ? 'name' : 'label';
   if (first !== undefined)
     throw new Problem(
       'INVALID',
-      `name one key, such as:\n  ${[first, ...others].map(describeBucket).join('\n  ')}`,
+      `name one key, such as:\n  ${[first, ...others].map((bucket) => describeBucket(bucket, form)).join('\n  ')}`,
     );
   const rule = rules.find((id) => isNamed(id, limit));
-  const names = [...new Set(rules.map((id) => partsOfRule(id).name))].slice(0, 20).join(', ') || 'none';
+  const names = [...new Set(rules.map((id) => partsOfRule(id).label))].slice(0, 20).join(', ') || 'none';
   const [, namespace, bare] = /^([^/]+)\/\/(.+)$/.exec(limit) ?? [];
   const named = bare === undefined ? `"${limit}"` : `"${bare}" of the namespace ${namespace}`;
   const message =

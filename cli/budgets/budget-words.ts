@@ -53,9 +53,9 @@ export function describeChange(action: BudgetAction, done: BudgetDone): string {
   return toPrintable(`by ${action.by}: ${describeDone(action, done).replace('\n', '; ')}`, MAX_LINE);
 }
 
-/** `default/team/day --agent coder`, for a POSIX shell. */
-export function describeBucket(bucket: BucketName): string {
-  return toPrintable(toSearchWords(bucket), MAX_LINE);
+/** `team/day --agent coder`, for a POSIX shell. See `toSearchWords`. */
+export function describeBucket(bucket: BucketName, form: 'label' | 'name' = 'label'): string {
+  return toPrintable(toSearchWords(bucket, form), MAX_LINE);
 }
 
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];

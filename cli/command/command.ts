@@ -6,8 +6,8 @@ import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 /** Where a command reads from and writes to. */
 export type Terminal = {
   readonly env: NodeJS.ProcessEnv;
-  /** Writes results to standard output. */
-  out(text: string): void;
+  /** Writes results to standard output. In `prose`, as in messages, the path of a page becomes its URL. */
+  out(text: string, form?: 'prose'): void;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel): void;
   /** Writes finished log lines unchanged. Set if `err` would wrap each text in a log line. */

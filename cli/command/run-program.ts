@@ -77,7 +77,7 @@ async function help(
   const command = program.commands.find((candidate) => candidate.name === name);
   const { paint } = outStyle(terminal);
   const render = isAll ? renderFullHelp : renderHelp;
-  terminal.out(command ? render(program, command, paint) : renderOverview(program, version, paint));
+  terminal.out(command ? render(program, command, paint) : renderOverview(program, version, paint), 'prose');
   return EXIT.ok;
 }
 

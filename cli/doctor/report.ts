@@ -22,7 +22,7 @@ export function reportFindings(
 
 function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
   const causes = found.filter(({ cause }) => cause === undefined);
-  terminal.out(causes.map((each) => `${describe(each)}\n`).join(''));
+  terminal.out(causes.map((each) => `${describe(each)}\n`).join(''), 'prose');
   const leftOut = found.length - causes.length;
   if (leftOut > 0)
     terminal.err(`left out, because they follow from these: ${leftOut} more; --json lists them\n`);

@@ -7,7 +7,7 @@ import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import { UNITS } from '../../core/call/unit.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
+import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import { explainNumbers } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
@@ -171,7 +171,8 @@ const VERB_COLORS = {
 /** Prints a decision as lines of text, or as JSON. */
 export function printDecision(entry: LogEntry, asJson: boolean, terminal: Terminal): void {
   const { decision, settle = null } = entry;
-  terminal.out(asJson ? toJsonText({ decision, settle }) : describeDecision(entry, outStyle(terminal)));
+  if (asJson) terminal.out(toJsonText({ decision, settle }));
+  else terminal.out(describeDecision(entry, outStyle(terminal)), 'prose');
 }
 
 /** Renders a decision as lines of text. */
@@ -259,9 +260,9 @@ function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string
   const amount = (steps: number): string =>
     `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
   const key = limit.per === '' ? 'one bucket for all' : `per ${limit.per}`;
-  const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
-  if (limit.limit.endsWith(PAUSED)) return `limit ${policy} ${limit.limit}: calls to the upstream are paused`;
-  const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
+  const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);
+  if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
+  const bound = `limit ${name}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
   return limit.requested === 0 && limit.remaining === 0

@@ -47,10 +47,10 @@ export function describeLeftOpen(jobs: readonly OpenJob[]): string {
 /** One line for each budget whose saved usage is outdated, because a job was settled by a run without its policy. */
 export function describeCorrections(corrections: readonly Correction[]): string {
   const lines = [...Map.groupBy(corrections, ({ bucket }) => bucket.ruleId)].map(([ruleId, own]) => {
-    const { name, unit = 'USD' } = partsOfRule(ruleId);
+    const { label, unit = 'USD' } = partsOfRule(ruleId);
     const units = own.reduce((sum, each) => sum + each.units, 0);
     const change = `${units < 0 ? 'a refund' : 'a further charge'} of ${toAmountOf(unit, Math.abs(units))} ${unit}`;
-    return `${toPrintable(name, MAX_NAME)}: ${change} for finished jobs is pending. The next run with this policy applies it.\n`;
+    return `${toPrintable(label, MAX_NAME)}: ${change} for finished jobs is pending. The next run with this policy applies it.\n`;
   });
   return lines.join('');
 }

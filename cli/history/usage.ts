@@ -202,14 +202,14 @@ function render(budgets: readonly UseRecord[], style: OutputStyle): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
   const rows = budgets.map((record) => {
-    const { name, unit } = partsOfRule(record.ruleId);
+    const { label, unit } = partsOfRule(record.ruleId);
     const amountOf = (steps: number): string =>
       unit === 'USD' ? toDollars(steps) : String(unit === undefined ? steps : toAmountOf(unit, steps));
     const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
     const endMs = idleEnd?.atMs ?? periodEndMs;
     const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'forever';
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
-    return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
+    return [label, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows, style).join('\n')}\n`;
 }

@@ -45,7 +45,7 @@ export const clusterUninstall = clusterCommand({
     if (installation?.release !== undefined)
       await checkRelease(kubectl, installation.release, installation.namespace);
     const steps = toSteps(plan, kubectl, settings.timeout);
-    terminal.out(describe(plan, steps));
+    terminal.out(describe(plan, steps), 'prose');
     if (settings.dryRun) return EXIT.ok;
     if (steps.length > 0 && !settings.yes) await confirm(terminal);
     for (const [at, step] of steps.entries()) {

@@ -42,7 +42,7 @@ export async function editConfigFiles({
   const isEdited = files.map((file) => {
     try {
       for (const { name, outcome } of editFile(file, wrapper))
-        terminal.out(`${file}: ${toPrintable(name, 100)}: ${outcome}\n`);
+        terminal.out(`${file}: ${toPrintable(name, 100)}: ${outcome}\n`, 'prose');
       return true;
     } catch (error) {
       terminal.err(

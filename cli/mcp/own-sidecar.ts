@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isMap } from '../../core/common/plain-value.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
+import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { getRawView } from '../../lib/admin/view-client.ts';
@@ -78,7 +78,7 @@ async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<
   const twice = budgets.find((own) => there.some((other) => hasSameName(own, other)));
   if (twice === undefined) return { kind: 'chosen', state: undefined };
   const problem =
-    `the budget ${twice.policy} ${twice.limit} would count each call twice: the sidecar of the agent has one of that name, and ` +
+    `the budget ${limitLabel(twice.policy, twice.limit)} would count each call twice: the sidecar of the agent has one of that name, and ` +
     'not all budgets of --policies are the same there. Rename it, or give this server --state DIR';
   return { kind: 'none', problems: [problem] };
 }

@@ -53,7 +53,7 @@ export const check: Command<typeof TABLE> = {
       const load = await withNameWarnings(await readPolicyFiles(source), terminal.env);
       const names = source === '-' ? [STANDARD_INPUT] : [source].flat();
       results.push(toJson(names, load));
-      if (!settings.json) terminal.out(describe(names.join(', '), load, outStyle(terminal)));
+      if (!settings.json) terminal.out(describe(names.join(', '), load, outStyle(terminal)), 'prose');
     }
     const valid = results.every((result) => result.valid);
     if (settings.json) terminal.out(`${JSON.stringify({ valid, results }, toPrintableValue, 2)}\n`);

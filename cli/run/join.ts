@@ -106,9 +106,9 @@ export async function join(
   { env: given, version, needsProxy, server = base }: JoinOptions,
 ): Promise<JoinResult> {
   // A base URL that `serve` printed already points at this sidecar, and is no upstream.
-  const env = Object.fromEntries(
-    Object.entries(given).filter(([, value]) => !isSidecarAt(URL.parse(value ?? ''), Number(base.port))),
-  );
+  const isJoined = (variable: string): boolean =>
+    isSidecarAt(URL.parse(given[variable] ?? ''), Number(base.port));
+  const env = Object.fromEntries(Object.entries(given).filter(([variable]) => !isJoined(variable)));
   const own = ownUpstreams(env);
   if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);
@@ -137,7 +137,9 @@ export async function join(
   if (needsProxy && !about.forwardProxy)
     return rejected(`the sidecar at ${base.origin} is no forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
-    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name), server);
+    provider.baseUrlVariables.some(isJoined) && !provider.baseUrlVariables.some((variable) => env[variable])
+      ? []
+      : divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name), server);
   const used = joinedProviders(env);
   const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);

@@ -6,7 +6,7 @@ import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
-import { renderSummary, type SummaryForm } from '../serve/summary.ts';
+import { renderSummary, type SummaryForm, toSummaryForm } from '../serve/summary.ts';
 import { type ChildEnd, exitCodeOf } from './child.ts';
 import type { ContactedHosts } from './summary/contacted-hosts.ts';
 import {
@@ -19,7 +19,7 @@ import { describeUngoverned } from './ungoverned.ts';
 
 type RunRequest = {
   readonly settings: {
-    readonly summary: SummaryForm;
+    readonly summary: SummaryForm | 'github';
     readonly requireGoverned: boolean;
     readonly upstreams: NamedUpstreams | undefined;
     readonly join: URL | undefined;
@@ -43,26 +43,42 @@ const SIDECAR_GONE =
   'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
 
 /** Prints the summary, and returns the exit code. A failure of the command takes precedence over `--require-governed`. */
-export function reportEnd({ settings, rest, terminal }: RunRequest, run: EndedRun): number {
-  const { end, heading, usage, capture } = run;
+export async function reportEnd(request: RunRequest, run: EndedRun): Promise<number> {
+  const { settings, terminal } = request;
+  const { end, heading, usage } = run;
   if (end.kind === 'not-started') {
     terminal.err(`flyball run: ${end.problem}\n`);
     return end.code;
   }
-  const { summary: form, requireGoverned, upstreams, join } = settings;
+  const form = toSummaryForm(settings.summary);
   const coverage = toCoverage(run, settings.forwardProxy);
-  const failure = requireGoverned ? findRequireFailure(coverage, usage) : undefined;
+  const failure = settings.requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
+  const ending = { heading, exitCode, more: coverage };
+  const summary = usage === undefined ? SIDECAR_GONE : renderSummary(form, usage, ending, errStyle(terminal));
+  const remarks = describeGaps(request, run, coverage);
+  const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
+  terminal.err(form === 'text' ? summary + remarks : summary);
+  if (form !== 'json') terminal.err(verdict);
+  if (settings.summary === 'github')
+    (await import('./summary/job-summary.ts')).appendJobSummary(
+      { usage, remarks: remarks + verdict },
+      terminal,
+    );
+  return exitCode;
+}
+
+/** The lines below the table, on what was not governed. */
+function describeGaps(
+  { settings, rest, terminal }: RunRequest,
+  { usage, capture }: EndedRun,
+  coverage: Coverage,
+): string {
+  const { upstreams, join } = settings;
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
-  const summary =
-    usage === undefined
-      ? SIDECAR_GONE
-      : renderSummary(form, usage, { heading, exitCode, more: coverage }, errStyle(terminal));
   // A bypass has its own, more specific hint.
   const hint = usage === undefined || coverage.bypasses.length > 0 ? '' : describeUngoverned(command, usage);
-  terminal.err(form === 'text' ? summary + hint + describeCoverage(coverage) : summary);
-  if (failure !== undefined && form !== 'json') terminal.err(`flyball run: --require-governed: ${failure}\n`);
-  return exitCode;
+  return hint + describeCoverage(coverage);
 }
 
 function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {

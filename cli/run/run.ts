@@ -15,7 +15,7 @@ import { describeUnclearProviders } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { PolicyMatches } from '../serve/policy-matches.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
-import { SUMMARY } from '../serve/summary.ts';
+import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { runChild } from './child.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
@@ -70,7 +70,7 @@ const TABLE = {
   },
   open: OPEN,
   confirmation: CONFIRMATION,
-  summary: SUMMARY,
+  summary: RUN_SUMMARY,
 } as const;
 
 type RunInvocation = Invocation<typeof TABLE>;
@@ -144,7 +144,7 @@ export const run: Command<typeof TABLE> = {
       'a model on your own GPU',
     ],
     [
-      'flyball run --policies p.yaml --capture all --hold-keys --require-governed -- ./ci.sh',
+      'flyball run --policies p.yaml --capture all --hold-keys --require-governed --summary github -- ./ci.sh',
       'in CI: fail if a call is not governed',
     ],
     ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
@@ -203,7 +203,11 @@ async function govern(
   const { mode } = setup.plan;
   const [hosts, matches] = [new ContactedHosts(invocation.settings.upstreams), new PolicyMatches()];
   const capture = mode === 'off' ? undefined : { mode, observer: hosts, ...startCertifier() };
-  const settings = { ...invocation.settings, ...setup.settings };
+  const settings = {
+    ...invocation.settings,
+    ...setup.settings,
+    summary: toSummaryForm(invocation.settings.summary),
+  };
   const screen = new DrawnTerminal(terminal.err);
   const beside = {
     ...terminal,

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { type Call, MAX_ID_LENGTH } from '../../core/call/call.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
+import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import { keyValueOf } from '../../core/key/member-rules.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
 import { policyOf } from '../../core/policy/plan.ts';
@@ -36,6 +36,7 @@ import { describeStop, describeTarget } from '../stops/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
+import { describeOuter, findOuterSidecars } from './outer-sidecars.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { announcePolicies } from './policy-notes.ts';
 import { probeStateFolder } from './state-probe.ts';
@@ -97,12 +98,24 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
   const hang = await probeStateFolder(state ?? standalone.budgets?.path);
   if (hang !== undefined) return { kind: 'failed', problems: [hang] };
-  return startOnFreePorts(standalone, upstreams.urls, state);
+  const { terminal, settings } = standalone;
+  const outer = settings.podState ? [] : findOuterSidecars(terminal.env, upstreams.urls, settings.upstreams);
+  const recording = booksOf(standalone) === 'shared' ? outer.filter(({ books }) => books === 'shared') : [];
+  const routes = {
+    upstreams: upstreams.urls,
+    recordingUpstreams: new Set(recording.flatMap((sidecar) => sidecar.upstreams)),
+  };
+  const started = await startOnFreePorts(standalone, routes, state);
+  if (started.kind === 'started' && standalone.logForm === 'text')
+    for (const sidecar of outer) terminal.err(describeOuter(sidecar, settings.policies !== undefined));
+  return started;
 }
+
+type Routes = Pick<SidecarParts, 'upstreams' | 'recordingUpstreams'>;
 
 async function startOnFreePorts(
   standalone: StandaloneOptions,
-  upstreams: SidecarParts['upstreams'],
+  routes: Routes,
   state: string | undefined,
 ): Promise<StandaloneStart> {
   const announce = announcePolicies(standalone);
@@ -123,7 +136,7 @@ async function startOnFreePorts(
   for (const ports of standalone.ports) {
     try {
       const parts: SidecarParts = {
-        ...toParts(standalone, upstreams, onEvent),
+        ...toParts(standalone, routes, onEvent),
         confirmation,
         namesAgent: standalone.settings.control
           ? undefined
@@ -174,11 +187,7 @@ function savesRecords(standalone: StandaloneOptions): boolean {
   return standalone.savesRecords ?? standalone.settings.state !== NO_STATE;
 }
 
-function toParts(
-  standalone: StandaloneOptions,
-  upstreams: SidecarParts['upstreams'],
-  onEvent: OnEvent,
-): SidecarParts {
+function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent): SidecarParts {
   const { settings, workload, version, terminal, logForm, budgets, team, capture, heldKeys, matches } =
     standalone;
   const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
@@ -188,7 +197,7 @@ function toParts(
     workload,
     log: logOf(terminal, logForm),
     providers: PROVIDERS,
-    upstreams,
+    ...routes,
     stopFolder,
     recordFolder: savesRecords(standalone) ? stopFolder : undefined,
     onEvent,
@@ -201,10 +210,10 @@ function toParts(
   };
 }
 
-/** `80 % of the limit groups teams is used for claim:groups team-a`. */
+/** `80 % of the limit groups/teams is used for claim:groups team-a`. */
 function describeUsage({ rule, usedPercent }: Standing, call: Call): string {
   const key = rule.per.map((part) => `${part} ${toPrintable(keyValueOf(rule, call, part), MAX_ID_LENGTH)}`);
-  const usage = `${usedPercent} % of the limit ${policyLabel(policyOf(rule))} ${rule.limit} is used`;
+  const usage = `${usedPercent} % of the limit ${limitLabel(policyLabel(policyOf(rule)), rule.limit)} is used`;
   return key.length === 0 ? usage : `${usage} for ${key.join(', ')}`;
 }
 

@@ -13,8 +13,20 @@ export const SUMMARY = {
   doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing. With json, the log is JSON too.',
 } as const;
 
-/** The values of `--summary`. */
+/** `run` has one more form. */
+export const RUN_SUMMARY = {
+  ...SUMMARY,
+  parser: oneOf(['text', 'json', 'none', 'github']),
+  doc: `${SUMMARY.doc} With github, the table is also appended as Markdown to the file that GITHUB_STEP_SUMMARY names.`,
+} as const;
+
+/** What is printed to standard error. */
 export type SummaryForm = 'text' | 'json' | 'none';
+
+/** The form that a value of `--summary` prints. */
+export function toSummaryForm(setting: SummaryForm | 'github'): SummaryForm {
+  return setting === 'github' ? 'text' : setting;
+}
 
 /** `heading` is printed above the table. `exitCode` and the entries of `more` are fields of the JSON. */
 export function renderSummary(

@@ -9,10 +9,10 @@ import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { describeProblems } from '../policy/load-words.ts';
 import { readPolicyFiles } from '../policy/policy-directory.ts';
+import { type PrintedReport, quoted, toMarkdown, toText } from '../terminal/report.ts';
 import { SDK_TIMEOUT_MS } from './client-holds.ts';
 import { replayLogs } from './log-replay.ts';
 import { toReplayJson, toReplayReport } from './replay-report.ts';
-import { quoted, type SimulationReport, toMarkdown, toText } from './report.ts';
 import { playRunaway, toRunawayCall } from './runaway-agent.ts';
 import { toRunawayJson, toRunawayReport } from './runaway-report.ts';
 import { readSimulationPrices } from './simulation-prices.ts';
@@ -73,7 +73,7 @@ const OF_RUNAWAY = ['model', 'inputTokens', 'outputTokens', 'callMs'] as const;
 
 type Settings = Invocation<typeof TABLE>['settings'];
 
-type Result = { readonly report: SimulationReport; readonly json: object } | { readonly problem: string };
+type Result = { readonly report: PrintedReport; readonly json: object } | { readonly problem: string };
 
 /** The exit code is 0 even if calls would be denied, and 1 if there is nothing to simulate. */
 export const simulate: Command<typeof TABLE> = {

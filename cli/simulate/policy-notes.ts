@@ -1,10 +1,10 @@
 // The notes about policies that both kinds of simulation report.
 
-import { policyLabel } from '../../core/denial/denial.ts';
+import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { OutcomeCause } from '../../core/simulate/simulated-call.ts';
 import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
-import { quoted, type ReportBlock } from './report.ts';
+import { quoted, type ReportBlock } from '../terminal/report.ts';
 
 /** The list of rules that could not be simulated; empty if there are none. */
 export function unjudgedBlocks(rules: readonly UnjudgedRule[]): ReportBlock[] {
@@ -28,6 +28,11 @@ export function unusedLimits(policies: readonly Policy[], used: readonly Outcome
     .map(toName);
 }
 
-export function toName({ policy, limit }: OutcomeCause): string {
-  return `${quoted(limit)} of ${quoted(policy)}`;
+export function toName(cause: OutcomeCause): string {
+  return quoted(toLabel(cause));
+}
+
+/** A cause without a policy has only its reason. */
+export function toLabel({ policy, limit }: OutcomeCause): string {
+  return policy === '' ? limit : limitLabel(policy, limit);
 }

@@ -11,11 +11,11 @@ import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-pla
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDollars } from '../terminal/dollars.ts';
 import { toDuration } from '../terminal/duration.ts';
+import { counted, type PrintedReport, quoted, type ReportBlock, toCount } from '../terminal/report.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
-import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { counted, quoted, type ReportBlock, type SimulationReport, toCount } from './report.ts';
+import { shadowNotes, toLabel, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 
-export function toReplayReport(replay: Replay, options: ReplayOptions): SimulationReport {
+export function toReplayReport(replay: Replay, options: ReplayOptions): PrintedReport {
   const { sums, counts, firstMs, lastMs } = replay;
   const { total, agents } = sums;
   const span = `from ${toTime(firstMs)} to ${toTime(lastMs)} UTC`;
@@ -107,7 +107,7 @@ function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
       agent.limits.filter(({ firstMs }) => firstMs !== undefined).map((limit) => ({ agent, limit })),
     )
     .sort((a, b) => byHarm(a.limit, b.limit))
-    .map(({ agent, limit }) => [nameOf(agent), limit.policy, limit.limit, ...cells(limit)]);
+    .map(({ agent, limit }) => [nameOf(agent), toLabel(limit), ...cells(limit)]);
   const byAgent: ReportBlock = {
     kind: 'table',
     head: ['agent', ...head],
@@ -116,7 +116,7 @@ function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
   };
   return causes.length === 0
     ? [byAgent]
-    : [byAgent, { kind: 'table', head: ['agent', 'policy', 'limit', ...head], words: 3, rows: causes }];
+    : [byAgent, { kind: 'table', head: ['agent', 'limit', ...head], words: 2, rows: causes }];
 }
 
 /** The assumptions behind the figures. */

@@ -7,8 +7,8 @@ import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDollars } from '../terminal/dollars.ts';
 import { toDuration } from '../terminal/duration.ts';
+import { counted, type PrintedReport, quoted, type ReportBlock, toCount } from '../terminal/report.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { counted, quoted, type ReportBlock, type SimulationReport, toCount } from './report.ts';
 import {
   type Loop,
   type Runaway,
@@ -37,7 +37,7 @@ const LOOPS: Readonly<Record<Loop, string>> = {
   varies: 'If each of its calls brings something new, which `anomaly` does not see',
 };
 
-export function toRunawayReport(played: PlayedRunaway): SimulationReport {
+export function toRunawayReport(played: PlayedRunaway): PrintedReport {
   const { policies, runaway, callMicros, courses } = played;
   const { model, inputTokens, outputTokens, callMs } = runaway;
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));

@@ -19,9 +19,9 @@ import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
 import { replayLogs } from '../simulate/log-replay.ts';
 import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
 import { toReplayJson, toReplayReport } from '../simulate/replay-report.ts';
-import { type SimulationReport, toMarkdown, toText } from '../simulate/report.ts';
 import { readSimulationPrices } from '../simulate/simulation-prices.ts';
 import { toJsonText } from '../terminal/json.ts';
+import { type PrintedReport, toMarkdown, toText } from '../terminal/report.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
 /** The units whose usage a decision log records. */
@@ -102,7 +102,7 @@ type SuggestionSource = {
 const MAX_YAML = 30_000;
 
 /** The effect of the policies, for people and for programs. `json` is null if it is unknown; the report says why. */
-type Prediction = { readonly report: SimulationReport; readonly json: object | null };
+type Prediction = { readonly report: PrintedReport; readonly json: object | null };
 
 const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
 const NOT_VALID = unpredicted('The log has amounts that no policy can have. `flyball check` names them.');
@@ -304,7 +304,7 @@ async function predictSuggested(
 }
 
 /** The policies, followed by the prediction as YAML comments that fit these columns. */
-function withPrediction(yaml: string, prediction: SimulationReport, columns: number): string {
+function withPrediction(yaml: string, prediction: PrintedReport, columns: number): string {
   const lines = toText(prediction, { ...PLAIN, columns: columns - '# '.length })
     .trimEnd()
     .split('\n');
@@ -314,7 +314,7 @@ function withPrediction(yaml: string, prediction: SimulationReport, columns: num
 /** `warnings` must not contain client-supplied text. */
 function suggestionMarkdown(
   yaml: string,
-  { headline, blocks }: SimulationReport,
+  { headline, blocks }: PrintedReport,
   warnings: readonly string[],
 ): string {
   const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];

@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
+import { linkPages } from './page-links.ts';
 
 /** Error codes of a write to a pipe or socket that its reader has closed. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
@@ -13,11 +14,15 @@ const PREFIX = /(?<=^\n?)(?:kubectl )?flyball(?: [a-z-]+)?:(?: warning:)?/;
 
 /**
  * Output to a closed pipe is dropped, and a closed terminal has no size. Any other failure to write results, such as a
- * full disk, is reported and makes the exit code non-zero.
+ * full disk, is reported and makes the exit code non-zero. `packageRoot` is the folder that contains the manual, if there is one.
  */
-export function createProcessTerminal(): Terminal {
+export function createProcessTerminal(packageRoot?: URL): Terminal {
   let isOutBroken = false;
-  const err: Terminal['err'] = (text, level) => write(process.stderr, paintMessage(text, level), ignore);
+  // Lines of JSON are for programs, and stay the same on every machine.
+  const link = (text: string): string =>
+    packageRoot === undefined || text.startsWith('{') ? text : linkPages(text, packageRoot);
+  const err: Terminal['err'] = (text, level) =>
+    write(process.stderr, paintMessage(link(text), level), ignore);
   const outFailed = ({ code, message }: NodeJS.ErrnoException): void => {
     if (isOutBroken) return;
     isOutBroken = true;
@@ -30,7 +35,7 @@ export function createProcessTerminal(): Terminal {
   let lines: AsyncIterator<string> | undefined;
   return {
     env: process.env,
-    out: (text) => write(process.stdout, text, outFailed),
+    out: (text, form) => write(process.stdout, form === 'prose' ? link(text) : text, outFailed),
     err,
     isErrOnScreen: () => process.stderr.isTTY === true,
     errColumns,

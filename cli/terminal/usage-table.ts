@@ -10,7 +10,7 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { toDollars } from './dollars.ts';
-import { tableLines } from './table.ts';
+import { type TableShape, tableLines } from './table.ts';
 
 type Column = { readonly title: string; textOf(row: UsageSum): string; isShown?(total: UsageSum): boolean };
 
@@ -96,12 +96,26 @@ function describeEstimates({ estimatedCalls }: UsageSum): string[] {
   ];
 }
 
-/**
- * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials, for cached
- * input and for the last denial appear only if they have values. Ends with a line break.
- */
+/** Renders the table and its footnotes. Ends with a line break. */
 export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
   if (rows.length === 0) return 'No calls were made through flyball.\n';
+  const { shape, cells, notes } = toUsageTable(rows);
+  const lines = [
+    ...tableLines(shape, cells, style),
+    ...notes.flatMap((note) => wrapLine(note, style.columns)),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+/**
+ * The cells and footnotes, with a row of totals if there is more than one row. The columns for Shadow denials, for
+ * cached input and for the last denial appear only if they have values.
+ */
+export function toUsageTable(rows: readonly UsageRow[]): {
+  readonly shape: TableShape;
+  readonly cells: readonly (readonly string[])[];
+  readonly notes: readonly string[];
+} {
   const total = sumUsage(rows);
   const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
   const numbers = NUMBERS.filter(({ isShown }) => isShown?.(total) ?? true);
@@ -122,6 +136,5 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
     ...describeCacheLoss(total),
     ...describeSubscriptions(rows),
   ];
-  const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);
-  return `${[...lines, ...notes.flatMap((note) => wrapLine(note, style.columns))].join('\n')}\n`;
+  return { shape: { head, words: WORDS.length, lastWords: lastWords.length }, cells, notes };
 }

@@ -1,6 +1,7 @@
 // Renders the control plane for `top`: its problems, the usage of shared limits, and the share of each sidecar.
 
 import { UNITS } from '../../core/call/unit.ts';
+import { limitLabel } from '../../core/denial/denial.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
@@ -13,28 +14,16 @@ import { boundOf, keyOf, limitCells } from './top-page.ts';
 
 const REPLICAS: TableShape = { head: ['replica', 'address', 'shards', 'sidecars'], words: 2 };
 const LIMITS: TableShape = {
-  head: ['policy', 'limit', 'unit', 'key', 'owner', 'used', 'left', 'resets', 'used/s'],
-  words: 5,
+  head: ['limit', 'unit', 'key', 'owner', 'used', 'left', 'resets', 'used/s'],
+  words: 4,
 };
 const HOLDERS: TableShape = {
-  head: [
-    'sidecar',
-    'policy',
-    'limit',
-    'unit',
-    'key',
-    'open',
-    'waiting',
-    'leased/s',
-    'burst',
-    'wanted/s',
-    'last seen',
-  ],
-  words: 5,
+  head: ['sidecar', 'limit', 'unit', 'key', 'open', 'waiting', 'leased/s', 'burst', 'wanted/s', 'last seen'],
+  words: 4,
 };
 const CLUSTERS: TableShape = {
-  head: ['cluster', 'policy', 'limit', 'unit', 'key', 'spent', 'held', 'last seen'],
-  words: 5,
+  head: ['cluster', 'limit', 'unit', 'key', 'spent', 'held', 'last seen'],
+  words: 4,
 };
 
 /** Maximum rows of a table, so that each table fits on one screen. */
@@ -150,7 +139,7 @@ function replicaCells({ name, address, answers, shards, sidecars }: ReplicaRow):
 }
 
 function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
-  return [...limitCells(limit).toSpliced(4, 0, limit.owner), rateOf(limit)];
+  return [...limitCells(limit).toSpliced(3, 0, limit.owner), rateOf(limit)];
 }
 
 /** A concurrency limit has no rate of use. */
@@ -194,7 +183,7 @@ function nameCells({
   limit,
   bound,
 }: Pick<ShareView, 'sidecar' | 'policy' | 'limit' | 'bound'>): string[] {
-  return [sidecar, policy, limit, bound ? boundOf(bound) : ''];
+  return [sidecar, limitLabel(policy, limit), bound ? boundOf(bound) : ''];
 }
 
 function callCells(calls: ShareView | undefined): string[] {

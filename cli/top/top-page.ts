@@ -1,6 +1,7 @@
 // Renders the agents and limits of one sidecar for `top`.
 
 import { toUsd } from '../../core/call/usd.ts';
+import { limitLabel } from '../../core/denial/denial.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -16,8 +17,8 @@ const AGENTS: TableShape = {
   words: 1,
 };
 const LIMITS: TableShape = {
-  head: ['policy', 'limit', 'unit', 'key', 'used', 'left', 'resets'],
-  words: 4,
+  head: ['limit', 'unit', 'key', 'used', 'left', 'resets'],
+  words: 3,
 };
 
 /** Maximum length of a key value in a table. */
@@ -68,8 +69,7 @@ function agentCells(agent: AgentView, rate: AgentRate): string[] {
 /** The cells of one row in the table of limits. */
 export function limitCells(limit: KeyView): string[] {
   return [
-    limit.policy,
-    limit.mode === 'Shadow' ? `${limit.limit} (Shadow)` : limit.limit,
+    limitLabel(limit.policy, limit.limit) + (limit.mode === 'Shadow' ? ' (Shadow)' : ''),
     boundOf(limit),
     keyOf(limit),
     `${limit.usedPercent} %`,

@@ -3,7 +3,7 @@
 import type { Call } from '../call/call.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { isMap } from '../common/plain-value.ts';
-import { policyLabel } from '../denial/denial.ts';
+import { limitLabel, policyLabel } from '../denial/denial.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { keyOf } from '../key/key.ts';
 import { toBucketName } from '../key/key-name.ts';
@@ -13,6 +13,8 @@ import type { LimitRule } from '../policy/plan.ts';
 export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
   /** `namespace/policy/limit`, or `/policy/limit` for a ClusterRateLimitPolicy. */
   readonly name: string;
+  /** The name in text for people: see `limitLabel`. */
+  readonly label: string;
   readonly unit: Unit | undefined;
   readonly per: readonly string[];
 };
@@ -28,11 +30,13 @@ export function partsOfRule(ruleId: string): RuleParts {
   const parts = ruleId.split('/');
   const [policy = '', limit = '', unit, per = ''] = parts.slice(-5);
   const namespace = parts[0] === 'ClusterRateLimitPolicy' ? undefined : parts[1];
+  const labeled = policyLabel({ namespace, name: policy });
   return {
     namespace,
     policy,
     limit,
-    name: `${policyLabel({ namespace, name: policy })}/${limit}`,
+    name: `${labeled}/${limit}`,
+    label: limitLabel(labeled, limit),
     unit: UNITS.find((known) => known === unit),
     per: per === '' ? [] : per.replaceAll('~', '/').split('+'),
   };

@@ -25,10 +25,10 @@ export function isNamed(ruleId: string, limit: string): boolean {
   return limit === parts.name || prefixes.some((prefix) => limit === prefix + parts.limit);
 }
 
-/** The full names among these rules if `limit` names no policy and fits several; otherwise none. */
+/** The labels among these rules if `limit` names no policy and fits several; otherwise none. */
 export function ambiguousNames(rules: readonly string[], limit: string): string[] {
   if (/[^/]\/[^/]+$/.test(limit)) return [];
-  const names = new Set(rules.filter((id) => isNamed(id, limit)).map((id) => partsOfRule(id).name));
+  const names = new Set(rules.filter((id) => isNamed(id, limit)).map((id) => partsOfRule(id).label));
   return names.size > 1 ? [...names] : [];
 }
 
@@ -77,9 +77,12 @@ export function namespaceOfBucket({ ruleId, key }: BucketName): string | undefin
   return namespace ?? valuesOf(per, key).tenant;
 }
 
-/** The arguments that name a key, for a POSIX shell: `default/team/day --agent coder`. */
-export function toSearchWords({ ruleId, kind, key }: BucketName): string {
-  const { name, per } = partsOfRule(ruleId);
+/**
+ * The arguments that name a key, for a POSIX shell: `team/day --agent coder`. With `name`, they have the namespace also
+ * if it is `default`, and so cannot be ambiguous.
+ */
+export function toSearchWords({ ruleId, kind, key }: BucketName, form: 'label' | 'name'): string {
+  const { [form]: name, per } = partsOfRule(ruleId);
   return name + (kind === 'key' ? toKeyFlags(valuesOf(per, key)) : ' (overflow)');
 }
 

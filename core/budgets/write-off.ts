@@ -84,5 +84,7 @@ export function toGiveBackWords(writeOff: WriteOff<string>): string | undefined 
   const { bucket } = writeOff.act;
   const amount = toAmountOf(partsOfRule(bucket.ruleId).unit ?? 'Requests', writeOff.result.units);
   const whole = typeof amount === 'number' ? Math.floor(amount) : amount;
-  return whole === 0 ? undefined : `add ${toSearchWords(bucket)} ${whole} --id ${giveBackId(writeOff)}`;
+  return whole === 0
+    ? undefined
+    : `add ${toSearchWords(bucket, 'name')} ${whole} --id ${giveBackId(writeOff)}`;
 }

@@ -90,6 +90,14 @@ export function policyLabel({ namespace = '', name }: Pick<PolicyName, 'namespac
   return `${namespace}/${name}`;
 }
 
+/**
+ * A limit in text for people: `policy/limit`, as in denials, after its namespace unless that is `default`. `policy` is
+ * a `policyLabel`.
+ */
+export function limitLabel(policy: string, limit: string): string {
+  return `${policy.replace(/^default\//, '')}/${limit}`;
+}
+
 /** What makes a call wait beyond what is left and what it requests. A cause that does not apply is absent or 0. */
 export type WaitCauses = {
   /** The calls that go first under this limit: held calls, and denied calls that are expected to retry. */

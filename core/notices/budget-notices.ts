@@ -1,7 +1,7 @@
 // Creates budget notices: one for each key, for the highest `warnAt` band that it has reached, or for being used up.
 
 import { toTimestamp } from '../common/timestamp.ts';
-import { policyLabel } from '../denial/denial.ts';
+import { limitLabel, policyLabel } from '../denial/denial.ts';
 import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
@@ -135,7 +135,7 @@ function untilOf({ budget }: KeyStanding): number {
 }
 
 function budgetOf(rule: LimitRule): string {
-  return `${policyLabel(policyOf(rule))}/${rule.limit}`;
+  return limitLabel(policyLabel(policyOf(rule)), rule.limit);
 }
 
 function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {

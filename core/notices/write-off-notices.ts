@@ -22,12 +22,12 @@ export function describeLoss(
   mayNameKey = true,
 ): Pick<Notice, 'cause' | 'wayOut'> {
   const [first] = writeOffs;
-  const { name, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
+  const { label, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
   const units = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
   const keys = writeOffs.length > 1 ? `, in ${writeOffs.length} keys,` : '';
   const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
   return {
-    cause: `The budget ${name}${keys} counts ${describeAmount(unit, units)} as spent, because ${first.act.reason}.`,
+    cause: `The budget ${label}${keys} counts ${describeAmount(unit, units)} as spent, because ${first.act.reason}.`,
     wayOut:
       words === undefined
         ? wayOutByHistory(toCommand)

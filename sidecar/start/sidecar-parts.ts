@@ -25,6 +25,8 @@ export type SidecarParts = HostProgram & {
   readonly budgets?: BudgetFolder | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
+  /** The upstreams that are other sidecars, and that record their calls in the same usage history as this one. */
+  readonly recordingUpstreams?: ReadonlySet<string> | undefined;
   /** Undefined: the limit of the process. */
   readonly memoryLimitBytes?: number | undefined;
   /** Undefined: nothing is captured. */

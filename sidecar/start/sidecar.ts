@@ -227,8 +227,16 @@ function stateFolder({ state }: SidecarSettings, { budgets }: SidecarParts): str
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
   const totals = parts.team?.totals;
-  const { workload, onEvent, onDecided: decided } = parts;
-  return { decisionLog, historyStorage, totals, namespace: workload.tenant, onEvent, decided };
+  const { workload, onEvent, onDecided: decided, recordingUpstreams } = parts;
+  return {
+    decisionLog,
+    historyStorage,
+    totals,
+    namespace: workload.tenant,
+    onEvent,
+    decided,
+    recordingUpstreams,
+  };
 }
 
 /**

@@ -57,7 +57,7 @@ function describeStop(action: StopAction): PlacedEvent {
 }
 
 function describeApproval({ id, namespace, agent, state, by, what, budget }: Approval): PlacedEvent {
-  const wish = budget === undefined ? `a call of ${what}` : `more of ${partsOfRule(budget.rule).name}`;
+  const wish = budget === undefined ? `a call of ${what}` : `more of ${partsOfRule(budget.rule).label}`;
   const request = `request ${id} of agent ${agent} for ${wish}`;
   const placed = { namespace, type: 'Normal' } as const;
   if (state === 'open')
@@ -68,8 +68,8 @@ function describeApproval({ id, namespace, agent, state, by, what, budget }: App
 }
 
 function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' }>): PlacedEvent {
-  const { name, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
-  const budget = `${name} for ${describeKey(withoutPeople(valuesOf(per, action.bucket.key)))}`;
+  const { label, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const budget = `${label} for ${describeKey(withoutPeople(valuesOf(per, action.bucket.key)))}`;
   const amount = describeAmount(unit, units);
   const { reason, did } = {
     add: { reason: 'BudgetToppedUp', did: `added ${amount} to ${budget}` },

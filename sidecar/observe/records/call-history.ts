@@ -7,7 +7,7 @@ import { rememberLast } from '../../../core/common/remember-last.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { toCacheAmounts } from '../../../core/history/cache-usage.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
-import { CACHE_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import { CACHE_AMOUNTS, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
@@ -24,16 +24,20 @@ const NO_COLUMNS = toColumns(undefined);
 export class CallHistory {
   readonly sums = new HourSums();
   readonly #namespace: string;
+  readonly #recordingUpstreams: ReadonlySet<string>;
   readonly #agents = new Map<string, Agent>();
   readonly #toColumns = rememberLast((keys: CallKeys) => toColumns(toRecordedValues(keys)));
 
-  constructor(namespace: string) {
+  /** The sums omit calls that are forwarded to `recordingUpstreams`, which would otherwise be counted twice. */
+  constructor(namespace: string, recordingUpstreams: ReadonlySet<string> = new Set()) {
     this.#namespace = namespace;
+    this.#recordingUpstreams = recordingUpstreams;
   }
 
   decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
     const { call, denial, waited } = decided;
-    const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
+    const amounts = denial ? this.#amountsOf(call, wallMs) : this.#forwardedAmountsOf(call, wallMs);
+    const agent = this.#agentOf(call.agent);
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
     if (denial !== undefined) amounts.denied += 1;
     else if (call.isFromModel) amounts.askedTools += 1;
@@ -49,7 +53,7 @@ export class CallHistory {
   settled(settled: SettledCall, wallMs: number): void {
     const { call, usage, spendMicros = 0 } = settled;
     if (usage === undefined && spendMicros === 0) return;
-    const amounts = this.#amountsOf(call, wallMs);
+    const amounts = this.#forwardedAmountsOf(call, wallMs);
     amounts.spendMicros += spendMicros;
     amounts.guessedMicros += guessedMicrosOf(settled);
     if (usage === undefined) return;
@@ -85,6 +89,10 @@ export class CallHistory {
         decisions: decisions.toReversed(),
       };
     });
+  }
+
+  #forwardedAmountsOf(call: Call, wallMs: number) {
+    return this.#recordingUpstreams.has(call.upstream) ? { ...NO_AMOUNTS } : this.#amountsOf(call, wallMs);
   }
 
   #amountsOf({ tenant: namespace, agent, user, session, tool, model, upstream, keys }: Call, wallMs: number) {

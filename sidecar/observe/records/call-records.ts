@@ -48,6 +48,8 @@ export type CallRecordsContext = {
   readonly decisionLog: string | undefined;
   /** Undefined if a control plane stores the history. */
   readonly historyStorage: HistoryStorage | undefined;
+  /** See SidecarParts. */
+  readonly recordingUpstreams?: ReadonlySet<string> | undefined;
   /** By default new ones. */
   readonly totals?: UsageTotals | undefined;
   readonly namespace: string;
@@ -83,7 +85,7 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
   const failed = (sentence: string): void => onEvent({ kind: 'saving-changed', sentence, level: 'warn' });
   const { decisionLogger, reopenLog } = openDecisionLogger(context, failed);
   const totals = context.totals ?? new UsageTotals();
-  const calls = new CallHistory(context.namespace);
+  const calls = new CallHistory(context.namespace, context.recordingUpstreams);
   const { historyStorage } = context;
   const history =
     historyStorage &&

@@ -39,14 +39,14 @@ it('a running process gives more only for its code, and the extra is there when 
 
   const add = 'budget add test/all 5 --agent a --id gift';
   const [unsure, unconfirmed] = await Promise.all([type('budget add test/all 5'), type(add)]);
-  expect(unsure).toMatchObject({ code: 2, err: expect.stringContaining('default/test/all --agent b') });
+  expect(unsure).toMatchObject({ code: 2, err: expect.stringContaining('test/all --agent b') });
   expect([unconfirmed.code, await isAllowed('a')]).toEqual([125, false]);
   expect((await type(add, `${code}\n`)).out).toBe(
-    'default/test/all --agent a has 5 more\nRequests: limit 1, extra 5, spent 1, left 5\n' +
-      'To take back what is unspent: flyball budget undo default/test/all --agent a gift\n',
+    'test/all --agent a has 5 more\nRequests: limit 1, extra 5, spent 1, left 5\n' +
+      'To take back what is unspent: flyball budget undo test/all --agent a gift\n',
   );
   expect([await isAllowed('a'), await isAllowed('b')]).toEqual([true, false]);
-  await serving.printed('default/test/all --agent a has 5 more; Requests: limit 1');
+  await serving.printed('test/all --agent a has 5 more; Requests: limit 1');
 
   process.kill(Number(readdirSync(folder.pathOf('flyball/running'))[0]?.split('-')[0]), 'SIGTERM');
   await serving.finished;
@@ -54,9 +54,9 @@ it('a running process gives more only for its code, and the extra is there when 
     'extra 1, spent 2, left 0',
   );
   const [usage, history] = await Promise.all([type(`usage ${state}`), type('budget history')]);
-  expect(usage.out).toMatch(/used +of +extra.*\n.*\ndefault\/test\/all +a +2 +1 +1 +Requests/);
+  expect(usage.out).toMatch(/used +of +extra.*\n.*\ntest\/all +a +2 +1 +1 +Requests/);
   expect(history.out).toMatch(
-    /add +default\/test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/,
+    /add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/,
   );
 });
 

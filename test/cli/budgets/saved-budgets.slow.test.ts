@@ -125,7 +125,7 @@ describe('a budget of flyball run', () => {
     );
     await first.printed('ready');
     const seen = await flyball(['usage'], { env });
-    expect(seen.out).toMatch(/^default\/test\/day +coder +20 +20 +Requests +forever$/m);
+    expect(seen.out).toMatch(/^test\/day +coder +20 +20 +Requests +forever$/m);
     const reset = await flyball(['usage', '--reset', 'default/test/day'], { env });
     expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('Nothing is used of any budget')]);
     first.process.kill('SIGUSR2');

@@ -86,7 +86,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
     (out) => out !== '',
   );
   expect(history).toMatch(
-    new RegExp(`write-off +default/test/all +${toUsd(share)} USD .* default/lost is lost`),
+    new RegExp(`write-off +test/all +${toUsd(share)} USD .* default/lost is lost`),
   );
   const command = /no call has spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(

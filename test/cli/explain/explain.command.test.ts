@@ -37,7 +37,7 @@ describe('flyball explain', () => {
     expect(end.code).toBe(0);
     expect(end.out).toContain('LLM call to openai gpt-5-mini: allowed at once\n');
     expect(end.out).toContain(
-      'limit default/test calls: 1 Requests per 3600 s (per agent), left 0 Requests, requested 1 Requests\n',
+      'limit test/calls: 1 Requests per 3600 s (per agent), left 0 Requests, requested 1 Requests\n',
     );
     expect(end.out).toContain(`ended ok with status 200`);
     expect(end.out).toContain(`${inputTokens} input and ${outputTokens} output tokens`);
@@ -88,8 +88,8 @@ describe('flyball explain', () => {
     const refused = await askChat(spent, chatBody({}));
     const end = await flyball(['explain', refused.headers.get('flyball-decision') ?? '', '--url', spent.url]);
     await spent.close();
-    expect(end.out).toContain('limit default/test month: 1 Requests per month (one bucket for all), left 0');
-    expect(end.out).toContain('limit default/test ever: 1 Requests in total (one bucket for all), left 0');
+    expect(end.out).toContain('limit test/month: 1 Requests per month (one bucket for all), left 0');
+    expect(end.out).toContain('limit test/ever: 1 Requests in total (one bucket for all), left 0');
   });
 
   it('resolves a denied call, and says that it was not executed', async () => {
@@ -107,7 +107,7 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', denied.headers.get('flyball-decision') ?? '', '--url', paid.url]);
     await paid.close();
     expect(end.out).toContain('MODEL_WITHOUT_PRICE');
-    expect(end.out).toMatch(/^limit default\/test money: .* USD per 3600 s \(one bucket for all\)$/m);
+    expect(end.out).toMatch(/^limit test\/money: .* USD per 3600 s \(one bucket for all\)$/m);
   });
 
   it('reads the decision log when the sidecar is gone', async () => {

@@ -65,7 +65,7 @@ it('a command is notified that it gets a cheaper model, for what an earlier run 
     ).err;
   expect(await run()).not.toContain('gpt-5-nano');
   expect(await run()).toMatch(
-    /^flyball: coder gets gpt-5-nano in place of gpt-5-mini: 1 % of the budget default\/test lasting is spent/m,
+    /^flyball: coder gets gpt-5-nano in place of gpt-5-mini: 1 % of the budget test\/lasting is spent/m,
   );
 });
 

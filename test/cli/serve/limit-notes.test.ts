@@ -47,8 +47,8 @@ it('each cheaper model of a budget is named once', () => {
       modelChange: { ...change, to, spentPercent: 71 - hour },
     });
   expect(lines).toEqual([
-    'flyball: node gets sonnet in place of opus: 71 % of the budget default/cost day is spent (cheaperModels, from 70 %); flyball explain ID\n',
-    'flyball: node gets haiku in place of opus: the budget default/cost day has no room for a more expensive model (cheaperModels); flyball explain ID\n',
+    'flyball: node gets sonnet in place of opus: 71 % of the budget cost/day is spent (cheaperModels, from 70 %); flyball explain ID\n',
+    'flyball: node gets haiku in place of opus: the budget cost/day has no room for a more expensive model (cheaperModels); flyball explain ID\n',
   ]);
 });
 

@@ -61,7 +61,7 @@ it('with --shared-state, serve and run spend one budget, and usage shows both', 
   expect([run.out, await serving.ask()]).toEqual(['200 429\n', 429]);
   expect((await flyball(['explain'], { env })).out).toContain('for agent editor');
   const shown = await until(usage, ({ out }) => out.includes('editor'));
-  expect(shown.out).toMatch(/^default\/test\/all +all +3 +3 /m);
+  expect(shown.out).toMatch(/^test\/all +all +3 +3 /m);
   expect(shown.out).toMatch(
     /spent today +last 7 days .*\n.*\neditor .* \$0\.\d\d .*\ncoder .* \$0\.\d\d .*\ntotal /,
   );
@@ -79,7 +79,7 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect([await serving.ask('coder'), await serving.ask('coder'), await serving.ask()]).toEqual([
     200, 429, 200,
   ]);
-  expect((await usage()).out.match(/^default\/test\/own +coder +\d+/gm)).toEqual([
+  expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([
     expect.stringMatching(/ 4$/),
   ]);
 });

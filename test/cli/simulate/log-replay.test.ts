@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { toReplayReport } from '../../../cli/simulate/replay-report.ts';
-import { toMarkdown, toText } from '../../../cli/simulate/report.ts';
+import { toMarkdown, toText } from '../../../cli/terminal/report.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulate/arrival-order.ts';
 import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';

@@ -1,9 +1,9 @@
 // The reports about a simulated runaway agent.
 
 import { describe, expect, it } from 'vitest';
-import { toText } from '../../../cli/simulate/report.ts';
 import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { toRunawayReport } from '../../../cli/simulate/runaway-report.ts';
+import { toText } from '../../../cli/terminal/report.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { PRICES, policiesOf } from './simulated.ts';
@@ -65,7 +65,7 @@ describe('a runaway agent', () => {
     ],
     [
       budget('limit: "8640.00", period: Year'),
-      'costs $4,320.00 in 30 days, and at that rate is stopped after about 60 days by `b` of `default/test`',
+      'costs $4,320.00 in 30 days, and at that rate is stopped after about 60 days by `test/b`',
     ],
     [budget('limit: "90000.00", period: Year'), 'is never slowed or stopped: it costs $4,320.00 in 30 days'],
     [budget('limit: "0.00", period: Day'), 'is stopped for good at its first call, and has cost $0.00'],

@@ -321,7 +321,7 @@ describe('a team server with an identity provider behind a private CA', () => {
     expect(await (await readiness()).text()).toContain('"name":"user keys","ok":true');
     expect([await statusOf(chat(bob)), await statusOf(chat(ann))]).toEqual([200, 200]);
     for (const name of ['team-a', 'team-b', 'team-c'])
-      await own.server.said(`100 % of the limit default/test own is used for claim:groups ${name}`);
+      await own.server.said(`100 % of the limit test/own is used for claim:groups ${name}`);
     own.folder.write('revoked', 'bob@example.com\n');
     await until(
       // The revocation cuts off a call that is open.

@@ -71,7 +71,7 @@ describe('the page of the control plane', () => {
     ];
     const lines = controlPlanePage(toControlPlaneView(views));
     expect(lines.filter((line) => line.includes('until us has reported'))).toHaveLength(1);
-    expect(lines.at(-1)).toMatch(/^eu +default\/p +calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
+    expect(lines.at(-1)).toMatch(/^eu +p\/calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
   });
 
   it('puts together what all replicas say', () => {
@@ -105,16 +105,16 @@ describe('the page of the control plane', () => {
       'a        a:15590      32         0',
       'b        b:15590      32         1',
       '',
-      'policy     limit  unit         key       owner  used  left  resets  used/s',
-      '---------  -----  -----------  --------  -----  ----  ----  ------  ------',
-      'default/p  calls  Requests/1s  user=ann  b      60 %    40     1 s    87.5',
-      'default/p  slow   Requests/1s  -         a       1 %    40     1 s    87.5',
+      'limit    unit         key       owner  used  left  resets  used/s',
+      '-------  -----------  --------  -----  ----  ----  ------  ------',
+      'p/calls  Requests/1s  user=ann  b      60 %    40     1 s    87.5',
+      'p/slow   Requests/1s  -         a       1 %    40     1 s    87.5',
       'and 2 less used keys',
       '',
-      'sidecar      policy     limit  unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
-      '-----------  ---------  -----  ----  --------  ----  -------  --------  -----  --------  ---------',
-      'default/two  default/p  calls        user=ann                     50.0     40      80.3       12 s',
-      'default/one  default/p  calls        all          3        1                                     -',
+      'sidecar      limit    unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
+      '-----------  -------  ----  --------  ----  -------  --------  -----  --------  ---------',
+      'default/two  p/calls        user=ann                     50.0     40      80.3       12 s',
+      'default/one  p/calls        all          3        1                                     -',
     ]);
   });
 
@@ -135,7 +135,7 @@ describe('the page of the control plane', () => {
     }));
     const shares = [{ ...of(60), running: 1, waiting: 0 }];
     const rows = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })])).slice(-2);
-    expect(rows.map((row) => row.split(/ {2,}/)[3])).toEqual(['Requests/1m', 'Requests/24h']);
+    expect(rows.map((row) => row.split(/ {2,}/)[2])).toEqual(['Requests/1m', 'Requests/24h']);
   });
 
   it('has one row for the share and the calls of a sidecar, in the unit of the limit', () => {
@@ -146,7 +146,7 @@ describe('the page of the control plane', () => {
     const shares = [{ ...held, running: 2, waiting: 1 }];
     const lines = controlPlanePage(toControlPlaneView([answer('a', {}, { leases, shares })]));
     const rows = lines.filter((line) => line.startsWith('default/one'));
-    expect(rows.map((row) => row.split(/ {2,}/).slice(5))).toEqual([
+    expect(rows.map((row) => row.split(/ {2,}/).slice(4))).toEqual([
       // The sidecar of the same pod before it restarted.
       ['0.00', '1.00', '0.02', '20 s'],
       ['2', '1', '0.00', '56.68014', '0.02', '-'],

@@ -47,19 +47,19 @@ describe('the page of top', () => {
   });
 
   it.each([
-    [{}, ['default/p', 'calls', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
+    [{}, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
     [
       { verifiedUser: 'ann' },
-      ['default/p', 'calls', 'Requests/90s', 'user=ann (verified: ann)', '60 %', '4', '54 s'],
+      ['p/calls', 'Requests/90s', 'user=ann (verified: ann)', '60 %', '4', '54 s'],
     ],
-    [{ mode: 'Shadow' }, ['default/p', 'calls (Shadow)', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
-    [{ windowSeconds: 120, key: {} }, ['default/p', 'calls', 'Requests/2m', '-', '60 %', '4', '54 s']],
-    [{ windowSeconds: 0, resetSeconds: 0 }, ['default/p', 'calls', 'Requests', 'user=ann', '60 %', '4', '-']],
-    [{ resetSeconds: 601 }, ['default/p', 'calls', 'Requests/90s', 'user=ann', '60 %', '4', '11 min']],
-    [{ resetSeconds: 24_048 }, ['default/p', 'calls', 'Requests/90s', 'user=ann', '60 %', '4', '7 h']],
+    [{ mode: 'Shadow' }, ['p/calls (Shadow)', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
+    [{ windowSeconds: 120, key: {} }, ['p/calls', 'Requests/2m', '-', '60 %', '4', '54 s']],
+    [{ windowSeconds: 0, resetSeconds: 0 }, ['p/calls', 'Requests', 'user=ann', '60 %', '4', '-']],
+    [{ resetSeconds: 601 }, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '11 min']],
+    [{ resetSeconds: 24_048 }, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '7 h']],
     [
       { period: 'Total', resetSeconds: null },
-      ['default/p', 'calls', 'Requests/Total', 'user=ann', '60 %', '4', 'never'],
+      ['p/calls', 'Requests/Total', 'user=ann', '60 %', '4', 'never'],
     ],
   ] as const)('shows a limit (%j)', (given, cells) => {
     expect(

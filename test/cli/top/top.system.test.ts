@@ -39,11 +39,17 @@ describe('flyball top --once', () => {
       '1',
       expect.stringMatching(/^\d+$/),
     ]);
-    const limits = cells.filter(([first]) => first === 'default/test');
-    expect(limits[0]?.slice(1, 6)).toEqual(['calls', 'Requests/744h', 'agent=coder user=ann', '100 %', '0']);
-    const spend = limits.find(([, name]) => name === 'spend');
-    expect([spend?.[2], spend?.[3], spend?.at(-1)]).toEqual(['USD/Total', '-', 'never']);
-    expect(limits.find(([, name]) => name === 'daily')?.slice(2)).toEqual([
+    const limits = cells.filter(([first]) => first?.startsWith('test/'));
+    expect(limits[0]?.slice(0, 5)).toEqual([
+      'test/calls',
+      'Requests/744h',
+      'agent=coder user=ann',
+      '100 %',
+      '0',
+    ]);
+    const spend = limits.find(([name]) => name === 'test/spend');
+    expect([spend?.[1], spend?.[2], spend?.at(-1)]).toEqual(['USD/Total', '-', 'never']);
+    expect(limits.find(([name]) => name === 'test/daily')?.slice(1)).toEqual([
       'USD/Day',
       '-',
       '0 %',

@@ -76,7 +76,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
     user: '<!channel>',
   });
   expect(alert?.annotations).toMatchObject({
-    summary: 'The budget default/test/all of user <!channel> is used up: 1 request of 1 request in total.',
+    summary: 'The budget test/all of user <!channel> is used up: 1 request of 1 request in total.',
     runbook_url: 'https://wiki.example.com/flyball#flyballbudgetusedup',
   });
   expect(slack.attempts.map(({ id }) => id)).toContain(alert?.annotations.notice_id);

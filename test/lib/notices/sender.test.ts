@@ -144,7 +144,7 @@ it('each band and the end of a budget is one notice in each period', async () =>
   turn();
   spend('ann', 60);
   await pass(2);
-  expect(causes().map((cause) => cause?.replace('The budget default/test/day of user ann ', ''))).toEqual([
+  expect(causes().map((cause) => cause?.replace('The budget test/day of user ann ', ''))).toEqual([
     'has reached 50 %: 50 tokens of 100 tokens for today.',
     'has reached 80 %: 90 tokens of 100 tokens for today.',
     'is used up: 90 tokens of 100 tokens for today.',
@@ -178,7 +178,7 @@ it('10,000 users who use up their budgets are 14 notices', async () => {
   }
   expect(causes()).toHaveLength(14);
   expect(causes().at(-1)).toBe(
-    '10,000 users have used up the budget default/test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
+    '10,000 users have used up the budget test/day (each has 100 tokens for today): user u0; user u1; user u2 and 9,997 more.',
   );
 });
 

@@ -134,7 +134,7 @@ it('a restored hub leases nothing until each cluster has reported, and the sum h
     await expect.poll(() => spend(sidecar), PATIENCE).toContain('BUDGET_EXHAUSTED');
   expect(total()).toBeLessThanOrEqual(LIMIT);
   const top = async (): Promise<string> => (await flyball(['top', '--control', hub.health, '--once'])).out;
-  await expect.poll(top, PATIENCE).toMatch(new RegExp(`^eu .* all .* ${meterOf(eu.sidecar)} +0 `, 'm'));
+  await expect.poll(top, PATIENCE).toMatch(new RegExp(`^eu .*/all .* ${meterOf(eu.sidecar)} +0 `, 'm'));
 });
 
 it('a restored hub goes on without a cluster that is written off, and refuses it', {

@@ -46,7 +46,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     expect(await ownerless(sidecar)).toEqual([['all', 'refused', 1]]);
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
-      details: { 'shared limits': 'No owner answers for default/test all: calls under them are denied.' },
+      details: { 'shared limits': 'No owner answers for test/all: calls under them are denied.' },
     });
   });
 
@@ -60,7 +60,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
       details: {
-        'shared limits': 'No owner answers for default/test all: this sidecar enforces them alone.',
+        'shared limits': 'No owner answers for test/all: this sidecar enforces them alone.',
       },
     });
   });

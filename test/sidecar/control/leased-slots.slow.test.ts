@@ -73,7 +73,7 @@ it('calls pass while the control plane is gone, and the next owner sets aside th
   await until(
     () => readiness(busy),
     ({ details }) =>
-      details['shared limits'] === 'No owner answers for default/test at-owner: calls under them are denied.',
+      details['shared limits'] === 'No owner answers for test/at-owner: calls under them are denied.',
   );
   const statuses = [(await call(rare)).status];
   for (let round = 0; round < 90; round++) statuses.push(...(await callMany(busy, 3)));

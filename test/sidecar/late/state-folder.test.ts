@@ -91,7 +91,7 @@ it('corrects a budget at its next run if the fetching run did not have it', asyn
   await fetchJob(collector, id);
   await collector.close();
   expect(describeCorrections(listCorrections(folder))).toMatch(
-    /^default\/test\/all: a refund of 0.00\d+ USD .* pending/,
+    /^test\/all: a refund of 0.00\d+ USD .* pending/,
   );
   expect((await readUsed(await start('a'))).all).toBe(billed());
 });

@@ -171,7 +171,7 @@ describe('a call under a budget with cheaper models', () => {
     const record = await readRecord(governed, answer);
     expect(parseLogLine(JSON.stringify(record.decision))).toEqual(record.decision);
     expect(describeDecision(record)).toContain(
-      `the call gets ${SONNET} in place of ${OPUS}: 35 % of the budget default/test all is spent (cheaperModels, from 30 %)`,
+      `the call gets ${SONNET} in place of ${OPUS}: 35 % of the budget test/all is spent (cheaperModels, from 30 %)`,
     );
     const labels = { from: OPUS, to: SONNET, limit: 'all', mode: 'Enforce' };
     expect(await firstCount(governed, 'flyball_model_changes_total', labels)).toBe(1);

@@ -1,5 +1,5 @@
-// Renders a report as terminal text, or as Markdown for a pull request. Client-supplied text may appear only in
-// `quoted` and in the text columns of a table.
+// Renders a report as terminal text, or as Markdown for GitHub. Client-supplied text may appear only in `quoted`, in
+// the text columns of a table, and in code.
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { PLAIN } from '../command/output-style.ts';
@@ -9,18 +9,25 @@ import { type TableShape, tableLines } from '../terminal/table.ts';
 export type ReportBlock =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'list'; readonly title: string; readonly items: readonly string[] }
-  | (Omit<TableShape, 'lastWords'> & {
+  | { readonly kind: 'code'; readonly lines: readonly string[] }
+  | (TableShape & {
       readonly kind: 'table';
       readonly rows: readonly (readonly string[])[];
       readonly isOwnText?: true;
     });
 
-/** `headline` is the result in one sentence. */
-export type SimulationReport = { readonly headline: string; readonly blocks: readonly ReportBlock[] };
+export type PrintedReport = {
+  /** The result in one sentence. */
+  readonly headline: string;
+  readonly blocks: readonly ReportBlock[];
+  /** Where the rows are that a long table or list omits. By default, in the JSON of `simulate`. */
+  readonly allRows?: string;
+};
 
 /** Maximum rows of a table and items of a list. With MAX_NAME, it keeps a report below 32,000 characters. */
 const MAX_SHOWN = 25;
 const MAX_NAME = 80;
+const MAX_CODE_LINE = 1_000;
 
 /** Formats a client-supplied name as a code span, in which Markdown renders no mention, link or HTML. */
 export function quoted(name: string): string {
@@ -32,29 +39,36 @@ export function quoted(name: string): string {
   }\``;
 }
 
-export function toText({ headline, blocks }: SimulationReport, style = PLAIN): string {
+export function toText({ headline, blocks, allRows }: PrintedReport, style = PLAIN): string {
   const wrap = (line: string): string[] => wrapLine(line, style.columns);
   const bullet = (item: string): string => `- ${wrapLine(item, style.columns, '  ').join('\n').slice(2)}`;
   const parts = blocks.map((block) => {
     if (block.kind === 'text') return wrap(block.text);
+    if (block.kind === 'code') return codeLines(block.lines);
     if (block.kind === 'list')
-      return [`${block.title}:`, ...shown(block.items, bullet), ...rest(block.items)];
-    return [...tableLines(block, block.rows.slice(0, MAX_SHOWN), style), ...rest(block.rows)];
+      return [`${block.title}:`, ...shown(block.items, bullet), ...rest(block.items, allRows)];
+    return [...tableLines(block, block.rows.slice(0, MAX_SHOWN), style), ...rest(block.rows, allRows)];
   });
   return toParagraphs([wrap(headline), ...parts]);
 }
 
-export function toMarkdown({ headline, blocks }: SimulationReport): string {
+export function toMarkdown({ headline, blocks, allRows }: PrintedReport): string {
   const parts = blocks.flatMap((block) => {
     if (block.kind === 'text') return [[prose(block.text)]];
+    if (block.kind === 'code') return [codeLines(block.lines)];
     if (block.kind === 'list')
-      return [[`**${block.title}**`], shown(block.items, (item) => `- ${prose(item)}`), rest(block.items)];
-    const { head, words, rows, isOwnText } = block;
+      return [
+        [`**${block.title}**`],
+        shown(block.items, (item) => `- ${prose(item)}`),
+        rest(block.items, allRows),
+      ];
+    const { head, words, lastWords = 0, rows, isOwnText } = block;
+    const isText = (at: number): boolean => at < words || at >= head.length - lastWords;
     const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
     const cell = (text: string, at: number): string =>
-      at < words && !isOwnText ? quoted(text) : prose(text);
-    const rule = line(head.map((_, at) => (at < words ? '---' : '---:')));
-    return [[line(head), rule, ...shown(rows, (row) => line(row.map(cell)))], rest(rows)];
+      isText(at) && text !== '' && !isOwnText ? quoted(text) : prose(text);
+    const rule = line(head.map((_, at) => (isText(at) ? '---' : '---:')));
+    return [[line(head), rule, ...shown(rows, (row) => line(row.map(cell)))], rest(rows, allRows)];
   });
   return toParagraphs([[`### ${prose(headline)}`], ...parts]);
 }
@@ -63,15 +77,18 @@ function shown<Item>(items: readonly Item[], write: (item: Item) => string): str
   return items.slice(0, MAX_SHOWN).map(write);
 }
 
-function rest({ length }: readonly unknown[]): string[] {
-  return length > MAX_SHOWN
-    ? [`And ${toCount(length - MAX_SHOWN)} more: \`flyball simulate --json\` has all.`]
-    : [];
+/** An indented block needs no fence, so no line can end it. */
+function codeLines(lines: readonly string[]): string[] {
+  return lines.map((line) => `    ${toPrintable(line, MAX_CODE_LINE)}`);
 }
 
-/** Escapes dollar signs, because GitHub renders the text between two of them as a formula. */
+function rest({ length }: readonly unknown[], allRows = '`flyball simulate --json`'): string[] {
+  return length > MAX_SHOWN ? [`And ${toCount(length - MAX_SHOWN)} more: ${allRows} has all.`] : [];
+}
+
+/** GitHub renders the text between two dollar signs as a formula, and strikes out the text between two tildes. */
 function prose(text: string): string {
-  return text.replaceAll(/`[^`]*`|\$/g, (found) => (found === '$' ? '\\$' : found));
+  return text.replaceAll(/`[^`]*`|[$~]/g, (found) => (found.length === 1 ? `\\${found}` : found));
 }
 
 function toParagraphs(parts: readonly (readonly string[])[]): string {

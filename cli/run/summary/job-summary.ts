@@ -1,0 +1,41 @@
+// The summary of a run as Markdown, for the page of a GitHub Actions job.
+
+import { appendFileSync } from 'node:fs';
+import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
+import type { Terminal } from '../../command/command.ts';
+import { toDollars } from '../../terminal/dollars.ts';
+import { counted, type ReportBlock, toCount, toMarkdown } from '../../terminal/report.ts';
+import { toUsageTable } from '../../terminal/usage-table.ts';
+
+type EndedJob = {
+  /** Undefined if the joined sidecar is gone. */
+  readonly usage: readonly UsageRow[] | undefined;
+  /** The lines that the terminal shows below the table. */
+  readonly remarks: string;
+};
+
+/** Appends to the file that GITHUB_STEP_SUMMARY names. A failure is only reported, and does not fail the job. */
+export function appendJobSummary(job: EndedJob, { env, err }: Terminal): void {
+  const warn = (cause: string): void => err(`flyball: warning: failed to write the job summary: ${cause}\n`);
+  try {
+    if (env.GITHUB_STEP_SUMMARY) appendFileSync(env.GITHUB_STEP_SUMMARY, renderJobSummary(job));
+    else warn('GITHUB_STEP_SUMMARY is not set');
+  } catch (error) {
+    warn(error instanceof Error ? error.message : String(error));
+  }
+}
+
+/** Begins with an empty line, which ends the paragraph or table that the command may have written. */
+export function renderJobSummary({ usage, remarks }: EndedJob): string {
+  const { shape, cells, notes } = toUsageTable(usage ?? []);
+  const lines = [...notes, ...remarks.split('\n').filter((line) => line !== '')];
+  const table: ReportBlock[] = cells.length === 0 ? [] : [{ kind: 'table', ...shape, rows: cells }];
+  const blocks: ReportBlock[] = [...table, { kind: 'code', lines }];
+  return `\n${toMarkdown({ headline: toHeadline(usage), blocks, allRows: "the job's log" })}`;
+}
+
+function toHeadline(usage: EndedJob['usage']): string {
+  if (usage === undefined) return 'Flyball: the usage is unknown';
+  const total = sumUsage(usage);
+  return `Flyball: ${total.estimatedCalls || total.guessedMicros ? 'about ' : ''}${toDollars(total.spendMicros)} in ${counted(total.admitted, 'call')}, ${toCount(total.refused)} denied`;
+}

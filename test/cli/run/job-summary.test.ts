@@ -1,0 +1,55 @@
+// The Markdown of `flyball run --summary github`.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { appendJobSummary, renderJobSummary } from '../../../cli/run/summary/job-summary.ts';
+import { folderOf } from '../../temporary-folder.ts';
+
+const ROW = {
+  agent: 'coder',
+  upstream: 'openai',
+  subject: 'gpt-5',
+  admitted: 2,
+  held: 0,
+  heldMs: 0,
+  refused: 1,
+  refusals: {},
+  wouldRefuse: 0,
+  inputTokens: 10,
+  outputTokens: 5,
+  spendMicros: 1_500_000,
+};
+
+it('writes the names that an agent chose as code, which cannot end a cell or add a link', () => {
+  const usage = [{ ...ROW, subject: '`|[a](http://b)\n<img>' }];
+  const lines = renderJobSummary({ usage, remarks: 'bypass at ```\u001b<b>\n' }).split('\n');
+  expect(lines.find((line) => line.includes('coder'))).toMatch(
+    /^\| `coder` \| `openai` \| `[^`|]*<img>` \| 2 \|/,
+  );
+  expect(lines.at(-2)).toMatch(/^ {4}bypass at ```[ -~]*<b>$/);
+});
+
+it('has the total of all rows in its heading, also if the table omits some', () => {
+  const usage = Array.from({ length: 1_000 }, (_, at) => ({ ...ROW, subject: `model-${at}` }));
+  const text = renderJobSummary({ usage, remarks: '' });
+  expect(text).toMatch(
+    /^\n### Flyball: \\\$1,?500\.00 in 2,000 calls, 1,000 denied\n.*more: the job's log has all/s,
+  );
+  expect(text.length).toBeLessThan(10_000);
+});
+
+it('does not report zero if the usage is unknown', () => {
+  expect(renderJobSummary({ usage: undefined, remarks: '' })).toBe('\n### Flyball: the usage is unknown\n');
+});
+
+it('appends to the summary, and only warns if it cannot', () => {
+  const folder = folderOf({ 'summary.md': 'Before' });
+  const warnings = [];
+  for (const file of [folder.pathOf('summary.md'), folder.path, undefined])
+    appendJobSummary(
+      { usage: [ROW], remarks: '' },
+      { env: { GITHUB_STEP_SUMMARY: file }, err: (text) => void warnings.push(text) },
+    );
+  expect(readFileSync(folder.pathOf('summary.md'), 'utf8')).toMatch(/^Before\n### Flyball: \\\$1\.50/);
+  expect(warnings).toEqual([expect.stringContaining('EISDIR'), expect.stringContaining('is not set')]);
+});
