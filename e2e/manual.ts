@@ -8,14 +8,14 @@ export type Placeholders = Readonly<Record<string, string>>;
 /** A page and a heading, as a link has them: `docs/kubernetes/install.md#the-first-policy`. */
 export type Section = `${string}.md#${string}`;
 
-/** The `sh` blocks of a page, in order, by the anchors of the headings that they stand under. */
-export function readCommands(page: string): ReadonlyMap<string, readonly string[]> {
+/** The blocks of a page in one language, in order, by the anchors of the headings that they stand under. */
+export function readCommands(page: string, wanted = 'sh'): ReadonlyMap<string, readonly string[]> {
   const text = readFileSync(new URL(`../${page}`, import.meta.url), 'utf8');
   const sections = new Map<string, string[]>();
   let anchor = '';
   for (const [, heading, language, block] of text.matchAll(/^#+ (.+)$|^```(\w*)\n([\s\S]*?)^```$/gm)) {
     if (heading !== undefined) anchor = toAnchor(heading);
-    else if (language === 'sh') sections.set(anchor, [...(sections.get(anchor) ?? []), block ?? '']);
+    else if (language === wanted) sections.set(anchor, [...(sections.get(anchor) ?? []), block ?? '']);
   }
   return sections;
 }

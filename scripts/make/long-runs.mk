@@ -55,6 +55,11 @@ clients: build $(addprefix .cache/,clients/.installed clients/go-agent clients/j
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/main.ts
 	$(NODE) scripts/generate-reference.ts
 
+.PHONY: openclaw-service
+openclaw-service: build .cache/clients/.installed ## run the recipe for OpenClaw as a service, with its real gateway and systemd, on loopback only; needs root on Debian
+	@scripts/system-packages system
+	$(NODE) test/real-agents/service/main.ts
+
 .PHONY: repeats
 repeats: .cache/clients/.installed ## measure how much of real agents' requests is not read again, and their cache alerts, on loopback only; needs Linux
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts

@@ -6,7 +6,7 @@ KIND := .cache/kind-$(KIND_VERSION)/kind
 export PATH := $(CURDIR)/$(dir $(KIND)):$(PATH)
 
 # What the tests of the tier `system` need, apart from the system's packages.
-SYSTEM_PROGRAMS := etcd kube-programs cosign .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
+SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND) .venv/.installed .cache/proof/envoy/.installed \
   .cache/toolchains/.installed
 
 # Everything that the tiers `system` and `cluster` install. It needs no Node, so CI runs it beside `make test`.
@@ -27,6 +27,10 @@ kube-programs:
 .PHONY: cosign
 cosign:
 	@scripts/cosign >/dev/null
+
+.PHONY: docker-engine
+docker-engine:
+	@scripts/docker-engine
 
 $(KIND):
 	@command -v go >/dev/null || { echo "Go is needed to build kind, on Debian: apt-get install golang-go"; exit 1; }

@@ -1,7 +1,8 @@
-// Flyball as a project installs it: from a git URL, and from a packed file.
+// Flyball as people install it: for a user from a git URL, and into a project from a packed file.
 
 import { execFile } from 'node:child_process';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -19,11 +20,16 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
 }
 
 /** From a clone of the last commit, in which nothing is built yet. */
-function fromGit(project: string): Promise<unknown> {
+function fromGit(home: string): Promise<unknown> {
   const script = scriptOf('docs/start/quick-start.md#install', { REPOSITORY: `file://${ROOT}` });
   // The checkout's own install has filled npm's cache.
-  const env = { ...process.env, npm_config_prefer_offline: 'true' };
-  return promisify(execFile)('sh', ['-ec', script], { cwd: project, env, timeout: INSTALL_TIMEOUT_MS });
+  const npmConfig = {
+    npm_config_userconfig: join(homedir(), '.npmrc'),
+    npm_config_cache: join(homedir(), '.npm'),
+    npm_config_prefer_offline: 'true',
+  };
+  const env = { ...npmConfig, ...process.env, HOME: home, TMPDIR: home };
+  return promisify(execFile)('sh', ['-ec', script], { cwd: home, env, timeout: INSTALL_TIMEOUT_MS });
 }
 
 /** Without scripts, as pnpm and bun install. Packing without them keeps the build that other tests are running. */
@@ -39,21 +45,21 @@ const CALL_TWICE = `for (const _ of [1, 2]) {
 }`;
 
 describe.each([
-  ['a git URL', fromGit],
-  ['a packed file, without install scripts', fromFile],
-])('the package, installed from %s', (_, install) => {
+  ['a git URL, for the user', fromGit, '.local/bin', '.local/lib/node_modules'],
+  ['a packed file, without install scripts', fromFile, 'node_modules/.bin', 'node_modules'],
+])('the package, installed from %s', (_, install, programs, packages) => {
   let project: Folder;
   beforeAll(async () => {
     project = createFolder({
-      'package.json': '{}',
+      ...(install === fromFile && { 'package.json': '{}' }),
       'policy.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 1, period: Total}}']),
     });
     await install(project.path);
   }, INSTALL_TIMEOUT_MS);
   afterAll(() => project.remove());
 
-  const bin = (name: string): string => project.pathOf(`node_modules/.bin/${name}`);
-  const packaged = (path: string): string => project.pathOf(`node_modules/flyball/${path}`);
+  const bin = (name: string): string => project.pathOf(`${programs}/${name}`);
+  const packaged = (path: string): string => project.pathOf(`${packages}/flyball/${path}`);
 
   it('fetches its Node at most once, and says so on standard error alone', async () => {
     const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
@@ -64,7 +70,7 @@ describe.each([
 
   it('leaves the project its own Node, and adds no other package', () => {
     expect(readdirSync(bin('')).sort()).toEqual(['flyball', 'flyball-mock', 'kubectl-flyball']);
-    expect(globSync('*', { cwd: project.pathOf('node_modules') })).toEqual(['flyball']);
+    expect(globSync('*', { cwd: project.pathOf(packages) })).toEqual(['flyball']);
   });
 
   it('governs a command that calls its mock provider', async () => {

@@ -9,6 +9,7 @@ const ROOT = join(import.meta.dirname, '../..');
 
 const PAGES = [
   'docs/start/quick-start.md',
+  'docs/guides/recipes.md',
   'docs/guides/team-server.md',
   'docs/kubernetes/install.md',
   'docs/kubernetes/production.md',
@@ -16,7 +17,10 @@ const PAGES = [
   'docs/help/troubleshooting.md',
 ];
 
-const TESTS = globSync(['{e2e,test}/**/*.test.ts', 'e2e/default-chart/*.ts'], { cwd: ROOT })
+const TESTS = globSync(
+  ['{e2e,test}/**/*.test.ts', 'e2e/default-chart/*.ts', 'test/real-agents/service/*.ts'],
+  { cwd: ROOT },
+)
   .map((file) => readFileSync(join(ROOT, file), 'utf8'))
   .join();
 

@@ -1,0 +1,39 @@
+# An agent's container beside Flyball: docs/guides/recipes.md#docker-compose.
+services:
+  flyball:
+    image: flyball.dev/flyball:0.4.0
+    command: [serve, --shared-state, --policies, /etc/flyball/policies]
+    environment:
+      XDG_STATE_HOME: /var/lib
+      # sha256:HASH enables approvals and top-ups: docs/guides/stops-and-runaways.md#the-confirmation-code.
+      FLYBALL_CONFIRMATION: ${FLYBALL_CONFIRMATION:-code}
+    volumes:
+      - ./policies:/etc/flyball/policies:ro
+      - flyball:/var/lib/flyball
+    healthcheck:
+      # The image has no shell.
+      test: [CMD, node, -e, "fetch('http://127.0.0.1:15582/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+      interval: 10s
+      start_period: 30s
+    read_only: true
+    tmpfs: [/tmp]
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges:true]
+
+  agent:
+    image: ${AGENT_IMAGE:?set it to the image of your agent}
+    # As in a pod, the two containers share 127.0.0.1, which is the only address that Flyball listens on.
+    network_mode: service:flyball
+    depends_on:
+      flyball: {condition: service_healthy, restart: true}
+    environment:
+      OPENAI_BASE_URL: http://127.0.0.1:15580/@agent/openai/v1
+      ANTHROPIC_BASE_URL: http://127.0.0.1:15580/@agent/anthropic
+      GOOGLE_GEMINI_BASE_URL: http://127.0.0.1:15580/@agent/gemini
+      # These come from your shell or from .env.
+      OPENAI_API_KEY:
+      ANTHROPIC_API_KEY:
+      GEMINI_API_KEY:
+
+volumes:
+  flyball:

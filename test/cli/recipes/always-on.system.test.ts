@@ -1,0 +1,86 @@
+// Runs the always-on recipe under the real systemd, from the first command to uninstalling.
+
+import { expect, it } from 'vitest';
+import { scriptOf } from '../../../e2e/manual.ts';
+import { LOG_IN, MOCK_URL, runOnLaptop } from './laptop.ts';
+
+/** The mock is the user's gateway. The code is kept as a person would keep it: outside the home. */
+const CONFIGURE = `start_mock; wait_for ${MOCK_URL}
+(export OPENAI_BASE_URL=${MOCK_URL}
+${scriptOf('docs/guides/recipes.md#always-on', { '--daily-usd 5': '--daily-usd 0.04' })}) | sed -n 's/^Your confirmation code: //p' > /run/code
+`;
+
+const READY = 'wait_for http://127.0.0.1:15584';
+
+const PAYMENTS = `apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: payments}
+spec:
+  requireApproval: [{tools: [pay]}]
+`;
+
+const APPROVE_A_PAYMENT = `curl -so /dev/null -w 'payment %{http_code}\\n' -d '{}' http://127.0.0.1:15580/@me/upstream/bank/pay & payment=$!
+until id=$(flyball approvals | grep -om1 '^[^ ]*') && [ -n "$id" ]; do kill -0 $payment; sleep 0.05; done
+flyball approve $id < /dev/null || echo 'no approval without the code'
+flyball approve $id < /run/code; wait $payment
+`;
+
+it('a user service governs terminals and an editor, accepts only the saved code, and uninstalls completely', async () => {
+  const { stdout, stderr } = await runOnLaptop(
+    [
+      LOG_IN,
+      CONFIGURE,
+      'echo FLYBALL_UPSTREAMS=bank=http://127.0.0.1:9000 >> ~/.config/flyball/service.env',
+      scriptOf('docs/guides/recipes.md#on-linux'),
+      READY,
+      'in_terminal() { (. ~/.bashrc; "$@"); }',
+      'in_terminal python agent.py terminal',
+      // The service manager now has the base URLs. It passes them to an editor, and to the service itself.
+      `log_out; log_in; ${READY}`,
+      'systemd-run --user --quiet --wait --pipe --same-dir /run/bin/python agent.py editor',
+      `for guess in '' - "$(sed -n 's/^FLYBALL_CONFIRMATION=sha256://p' ~/.config/flyball/service.env)"; do
+        echo "$guess" | flyball budget add daily-budget 2 || echo 'no top-up'; done`,
+      'grep -rlF "$(cat /run/code)" ~/.config ~/.local/state /run/journal || echo "the code is in no file"',
+      `(${scriptOf('docs/guides/recipes.md#use-the-service', { 'budget 2': 'budget 2 < /run/code' })})`,
+      'in_terminal flyball run --join http://127.0.0.1:15580 -- python agent.py joined',
+      'in_terminal flyball run --budget 0.04 -- python agent.py nested nested',
+      APPROVE_A_PAYMENT,
+      'systemctl --user restart flyball',
+      'flyball usage --since today --by model --json | tr -d " \\n"; echo',
+      scriptOf('docs/guides/recipes.md#uninstall'),
+      'curl -s http://127.0.0.1:15580 || echo "nothing listens"',
+      'log_out; log_in; in_terminal env | grep _BASE_URL || systemctl --user show-environment | grep _BASE_URL || echo "no variables"',
+      'echo "left: $(find ~ /tmp -iname "*flyball*")."',
+    ],
+    { files: { '.config/flyball/policies/payments.yaml': PAYMENTS } },
+  );
+  expect(stdout).toContain(
+    'terminal 200\neditor 429\nno top-up\nno top-up\nno top-up\nthe code is in no file\n',
+  );
+  expect(stdout).toContain('limits/daily-budget has 2.00 more');
+  expect(stdout).toContain('joined 200\nnested 200\nnested 429\n');
+  expect(stderr).toContain('calls also pass through flyball serve');
+  expect(stdout).toMatch(/no approval without the code\n.* has approved .*\npayment 404\n/s);
+  expect(stdout).toContain('"model":"gpt-5","calls":3,');
+  expect(stdout).toContain('nothing listens\nno variables\nleft: .\n');
+});
+
+/** Reads the property list as launchd would, and starts its program. */
+const LAUNCHCTL = `launchctl() {
+  mkdir -p ~/Library/Logs
+  env -i HOME=$HOME /run/bin/python -c 'import os, plistlib, sys
+words = plistlib.load(open(sys.argv[1], "rb"))["ProgramArguments"]
+os.execv(words[0], words)' "$3" &
+}`;
+
+it('the command of the launchd agent starts the same service', async () => {
+  const { stdout } = await runOnLaptop([
+    CONFIGURE,
+    LAUNCHCTL,
+    scriptOf('docs/guides/recipes.md#on-macos'),
+    READY,
+    `zsh -c '. ~/.zshrc; python agent.py first second'`,
+    'flyball budget add daily-budget 2 < /run/code',
+  ]);
+  expect(stdout).toContain('first 200\nsecond 429\nlimits/daily-budget has 2.00 more');
+});
