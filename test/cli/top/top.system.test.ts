@@ -56,8 +56,8 @@ describe('flyball top --once', () => {
       expect.any(String),
       expect.stringMatching(/^\d+ (s|min|h)$/),
     ]);
-    expect(limits[1]?.slice(1, 6)).toEqual([
-      'calls',
+    expect(limits[1]?.slice(0, 5)).toEqual([
+      'test/calls',
       'Requests/744h',
       'agent=mailer user=bob2J',
       '25 %',
