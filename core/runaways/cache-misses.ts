@@ -6,7 +6,7 @@
 
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
-import { mix } from '../common/hash-string.ts';
+import { hashString, mix } from '../common/hash-string.ts';
 import { costMicros } from '../prices/bill.ts';
 import type { Price } from '../prices/price.ts';
 import { RecentTable } from './recent-table.ts';
@@ -14,7 +14,8 @@ import { MAX_SUBJECTS } from './runaway-rules.ts';
 
 /**
  * Hashes that link the calls of a conversation: a call's `previous` is the `own` of the call that it continues. They
- * cover the model's responses, so they survive a change to the system prompt or the tools.
+ * cover the model's responses, so they survive a change to the system prompt or the tools. If the provider keeps the
+ * history, `previous` is the `hashString` of the id of the response that is continued.
  */
 export type TurnLink = { readonly own: number; readonly previous: number | undefined };
 
@@ -67,7 +68,9 @@ export class CacheMisses {
     if (tokens < MIN_MISSED_TOKENS || !isOnePrompt(usage) || !hasCachePrice(price)) return undefined;
     const before = link.previous === undefined ? undefined : this.#prompts.get(mix(scope, link.previous));
     const misses = before && (before.misses ?? new Misses());
-    this.#remember(mix(scope, link.own), { tokens, expiresMs: sentMs + lifetimeOf(usage), misses }, sentMs);
+    const prompt = { tokens, expiresMs: sentMs + lifetimeOf(usage), misses };
+    this.#remember(mix(scope, link.own), prompt, sentMs);
+    if (usage.id !== undefined) this.#prompts.set(mix(scope, hashString(usage.id)), prompt);
     // A prompt that has shrunk was compacted.
     if (before === undefined || sentMs >= before.expiresMs || tokens < before.tokens) return undefined;
     const missed = before.tokens - usage.cacheReadTokens;

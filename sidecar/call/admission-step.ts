@@ -173,6 +173,8 @@ export interface EditableModelCall {
   readonly turn: Omit<ReadTurn, 'withNote'> | undefined;
   /** Adds a note for the model. The step must return `rewritten`. */
   addNote(note: string): void;
+  /** The id of the response, stored at the provider, that the call continues. */
+  readonly previousAnswer?: string | undefined;
   /** The model's price at this upstream, if it has one. */
   priceOf(model: string): Price | undefined;
   /** The same call with `model` instead of `from`. Undefined if the model cannot be changed. */

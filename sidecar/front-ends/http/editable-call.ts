@@ -66,6 +66,10 @@ export class EditableCall implements EditableModelCall {
     this.noted = this.turn?.withNote(note);
   }
 
+  get previousAnswer(): string | undefined {
+    return this.#parsed.facts.calls[0]?.previousAnswer;
+  }
+
   priceOf(model: string): Price | undefined {
     return this.#prices.of(model, { seller: this.#request.upstream.seller });
   }

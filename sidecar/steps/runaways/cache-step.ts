@@ -2,9 +2,14 @@
 
 import type { Call } from '../../../core/call/call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
-import type { ReportedCall } from '../../../core/runaways/cache-misses.ts';
+import type { ReportedCall, TurnLink } from '../../../core/runaways/cache-misses.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { type AdmissionStep, type CallEnd, onCallEnd } from '../../call/admission-step.ts';
+import {
+  type AdmissionStep,
+  type CallEnd,
+  type EditableModelCall,
+  onCallEnd,
+} from '../../call/admission-step.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
 /** Watches every model call whose turn was read. */
@@ -16,7 +21,7 @@ export function cacheMisses(watch: RunawayWatch, clock: Clock): AdmissionStep {
         decided: (denial) => {
           const [pending] = admission.calls;
           const { model } = admission.content;
-          const link = model?.turn?.link;
+          const link = model && linkOf(model);
           if (denial !== undefined || pending === undefined || link === undefined) return;
           // A later step may have changed the model, so the call is read only now.
           const { call } = pending.request;
@@ -26,6 +31,11 @@ export function cacheMisses(watch: RunawayWatch, clock: Clock): AdmissionStep {
         },
       },
   };
+}
+
+function linkOf({ turn, previousAnswer }: EditableModelCall): TurnLink | undefined {
+  if (turn?.link === undefined || previousAnswer === undefined) return turn?.link;
+  return { ...turn.link, previous: hashString(previousAnswer) };
 }
 
 /** A function of its own, so that the callback refers to nothing of the request. */

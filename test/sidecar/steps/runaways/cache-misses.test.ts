@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import type { Api } from '../../../../examples/provider/script/script.ts';
 import type { Governed } from '../../governed.ts';
-import { PLAIN, post, start } from '../model-tools/forms.ts';
+import { ask, PLAIN, post, start } from '../model-tools/forms.ts';
 import { historyOf, type Step, watching } from './loops.ts';
 
 const TASK = 'Read the files. '.repeat(2_000);
@@ -126,4 +126,20 @@ it.each([
   const governed = await start({ policies: watching('None', '  stops: []\n'), parts: { measuresCacheLoss } });
   await converse(governed, {});
   expect([lostOf(governed) > 0, governed.runaways]).toEqual([measuresCacheLoss, []]);
+});
+
+it.each([
+  [0, 1],
+  [1_000_000, 0],
+])('a history that the provider keeps, with %d tokens cached, causes %d notices', async (cacheReadTokens, notices) => {
+  const governed = await start({ policies: watching('Alert'), provider: { behaviour: { cacheReadTokens } } });
+  let previous: string | undefined;
+  for (let turn = 0; turn < CALLS; turn++) {
+    const request = {
+      input: turn === 0 ? TASK : `Continue with step ${turn}.`,
+      previous_response_id: previous,
+    };
+    previous = JSON.parse(await ask(governed, PLAIN.responses, request)).id;
+  }
+  expect(governed.runaways).toHaveLength(notices);
 });
