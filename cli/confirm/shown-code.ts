@@ -31,7 +31,10 @@ export const CONFIRMATION = {
 } as const;
 
 /** The confirmation that this process will require. A code is created only if a terminal can show it. */
-export function chooseConfirmation(setting: ConfirmationSetting, terminal: Terminal): Confirmation {
+export function chooseConfirmation(
+  setting: ConfirmationSetting,
+  terminal: Pick<Terminal, 'isErrOnScreen'>,
+): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   if (setting !== 'code') return { kind: 'hash', sha256: setting.slice(HASH_PREFIX.length) };
   return terminal.isErrOnScreen() ? { kind: 'code', code: createCode() } : { kind: 'unseen' };

@@ -15,7 +15,7 @@ type EndedJob = {
 };
 
 /** Appends to the file that GITHUB_STEP_SUMMARY names. A failure is only reported, and does not fail the job. */
-export function appendJobSummary(job: EndedJob, { env, err }: Terminal): void {
+export function appendJobSummary(job: EndedJob, { env, err }: Pick<Terminal, 'env' | 'err'>): void {
   const warn = (cause: string): void => err(`flyball: warning: failed to write the job summary: ${cause}\n`);
   try {
     if (env.GITHUB_STEP_SUMMARY) appendFileSync(env.GITHUB_STEP_SUMMARY, renderJobSummary(job));

@@ -25,7 +25,8 @@ it('accepts only the exact code, and not its hash', () => {
 
 it('lets the web UI of a service act with the code', async () => {
   const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', CODE)}`), 'ann');
-  const act = (code?: string) => access.actor({ headers: { host: 'localhost', 'flyball-code': code } });
+  const act = (code?: string) =>
+    access.actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
   expect(access.proof).toBe('code');
   expect(await Promise.all([CODE, 'wrong', undefined].map(act))).toMatchObject([
     { name: 'ann', acts: 'all' },

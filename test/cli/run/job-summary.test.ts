@@ -44,7 +44,7 @@ it('does not report zero if the usage is unknown', () => {
 
 it('appends to the summary, and only warns if it cannot', () => {
   const folder = folderOf({ 'summary.md': 'Before' });
-  const warnings = [];
+  const warnings: string[] = [];
   for (const file of [folder.pathOf('summary.md'), folder.path, undefined])
     appendJobSummary(
       { usage: [ROW], remarks: '' },
