@@ -415,6 +415,14 @@ spec:
                                 type: integer
                                 minimum: 1
                                 maximum: 99
+                          tellModelAtPercent:
+                            description: "Once this percentage is spent, the model is told once in each conversation how much is left, and to finish
+                              or save its work. It is told earlier if only about three more calls would fit. With
+                              `reserve: Strict`, a call before that reserves at most half of what is left. Only with
+                              units USD, Requests and those of tokens. Default: the model is not told."
+                            type: integer
+                            minimum: 1
+                            maximum: 99
                           scope:
                             description: "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides`
                               then count, and a cluster without a hub denies the calls. Not with `pace`,

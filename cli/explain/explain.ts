@@ -26,6 +26,7 @@ import { outStyle, PLAIN } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { findSavedDecision } from '../serve/saved-decisions.ts';
+import { describeBudgetNote } from '../terminal/budget-note-words.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
@@ -216,10 +217,11 @@ function describeKeys({ keys }: DecisionLine): string[] {
   return pairs.length === 0 ? [] : [`with ${pairs.join(', ')}`];
 }
 
-function describeLasting({ modelChange, reason }: DecisionLine): string[] {
+function describeLasting({ modelChange, budgetNote, reason }: DecisionLine): string[] {
   const pace = 'the budget is not used up: "left" is what its pace allowed at that time';
   return [
     ...(modelChange === undefined ? [] : [`the call ${describeModelChange(modelChange)}`]),
+    ...(budgetNote === undefined ? [] : [`the model ${describeBudgetNote(budgetNote)}`]),
     ...(reason === 'PACE_EXCEEDED' ? [pace] : []),
   ];
 }

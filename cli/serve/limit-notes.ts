@@ -6,6 +6,7 @@ import { limitName } from '../../core/denial/violation.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../sidecar/call/host-program.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
+import { describeBudgetNote } from '../terminal/budget-note-words.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 import type { SavedDecisions } from './saved-decisions.ts';
@@ -34,6 +35,7 @@ export class LimitNotes {
   readonly #toolNamedAtMs = new Map<string, number>();
   /** Each cheaper model of a budget is reported once. */
   readonly #namedModels = new Set<string>();
+  readonly #namedNotes = new Set<string>();
 
   /** With `budgetFlags`, `flyball budget` finds this run's budgets. Without them, no top-up is suggested. */
   constructor(say: (text: string) => void, saved: SavedDecisions, budgetFlags?: string) {
@@ -50,7 +52,7 @@ export class LimitNotes {
       call.reason === 'TOOL_RESTRICTED' && call.tool !== UNKNOWN
         ? this.#nameTool(call)
         : this.#nameLimit(call);
-    for (const each of [this.#nameModel(call), what])
+    for (const each of [this.#nameModel(call), this.#nameNote(call), what])
       if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; flyball explain ${call.id}\n`);
     if (what !== undefined) this.#suggestTopUp(call);
   }
@@ -68,6 +70,17 @@ export class LimitNotes {
     if (this.#namedModels.has(name)) return undefined;
     this.#namedModels.add(name);
     return describeModelChange(change);
+  }
+
+  /** Each outcome of a budget is reported once, and again after a note was withdrawn. */
+  #nameNote({ budgetNote: note }: LimitedCall): string | undefined {
+    if (note === undefined) return undefined;
+    const name = `${note.policy} ${note.limit} ${note.outcome}`;
+    if (this.#namedNotes.has(name)) return undefined;
+    if (note.outcome === 'resumed') this.#namedNotes.clear();
+    if (note.outcome === 'told') this.#namedNotes.delete(`${note.policy} ${note.limit} resumed`);
+    this.#namedNotes.add(name);
+    return describeBudgetNote(note);
   }
 
   #nameLimit(call: LimitedCall): string | undefined {

@@ -40,6 +40,21 @@ export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: 
   return lowerOutput(call, fits(least) ? largest(least, most, fits) : least);
 }
 
+/** The call with the largest cap whose cost `fits`, but at least `least`. */
+export function largestCap<T extends CappedCall>(
+  call: T,
+  least: number,
+  fits: (cost: CallCost) => boolean,
+): T {
+  const { cost, output } = call;
+  if (output === undefined || fits(cost)) return call;
+  const { tokens: most, price } = output;
+  return lowerOutput(
+    call,
+    largest(least, most, (tokens) => fits(costWith(cost, price, tokens))),
+  );
+}
+
 /** The call with a cap of at most `tokens`. */
 export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
   const { cost, output } = call;

@@ -114,6 +114,7 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
     }),
     ...(limit.budget?.scope === 'AllClusters' && { spansClusters: true }),
     ...(limit.budget?.pace && { headStartPercent: limit.budget.pace.headStartPercent }),
+    ...(limit.budget?.tellModelAtPercent && { tellModelAtPercent: limit.budget.tellModelAtPercent }),
     ...(limit.cheaperModels && { cheaperModels: limit.cheaperModels }),
     countsCacheReads: limit.cacheReads === 'Count',
     reserve: limit.reserve ?? 'Learned',

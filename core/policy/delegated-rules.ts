@@ -23,5 +23,5 @@ export function planPayerPolicies(
 function toDelegated(policy: Policy, revision: number): LimitRule[] {
   return policy.limits
     .flatMap((limit) => toRules(policy, limit, revision, isShareable(limit)))
-    .map(({ adaptive, cheaperModels, ...rule }) => ({ ...rule, isDelegated: true }));
+    .map(({ adaptive, cheaperModels, tellModelAtPercent, ...rule }) => ({ ...rule, isDelegated: true }));
 }

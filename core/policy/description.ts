@@ -103,6 +103,13 @@ const budget = z.strictObject({
     }),
     'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total. Example: [Budgets that last](#budgets-that-last).',
   ),
+  tellModelAtPercent: optional(
+    integer(1, 99),
+    'Once this percentage is spent, the model is told once in each conversation how much is left, and to finish or ' +
+      'save its work. It is told earlier if only about three more calls would fit. With `reserve: Strict`, a call ' +
+      'before that reserves at most half of what is left. Only with units USD, Requests and those of tokens.',
+    'the model is not told',
+  ),
   scope: optional(
     z.enum(['Cluster', 'AllClusters']),
     "Who shares the budget. AllClusters: all clusters that draw from one hub. The hub's `limit` and `overrides` " +

@@ -50,7 +50,8 @@ export type LimitRule = TenantScope & {
   readonly shape: BucketShape;
   /** Variants of this rule for some keys. The first that matches applies. */
   readonly overrides?: readonly RuleOverride[];
-  /** This field and the next are copied from `Limit`. */
+  /** This field and the next two are copied from `Limit`. */
+  readonly tellModelAtPercent?: number;
   readonly headStartPercent?: number;
   readonly cheaperModels?: readonly CheaperModel[];
   /** The limit as users know it: units per window, or the maximum of concurrent calls. */
@@ -269,11 +270,12 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
 
 /** The optional fields of a rule, which most limits do not have. */
 function optionsOf(limit: Limit): Partial<LimitRule> {
-  const { argument, headStartPercent, cheaperModels, bound, spansClusters } = limit;
+  const { argument, headStartPercent, tellModelAtPercent, cheaperModels, bound, spansClusters } = limit;
   return {
     ...(spansClusters && limit.mode === 'Enforce' && { spansClusters }),
     ...(argument !== undefined && { argument }),
     ...(headStartPercent !== undefined && { headStartPercent }),
+    ...(tellModelAtPercent !== undefined && { tellModelAtPercent }),
     ...(cheaperModels !== undefined && { cheaperModels }),
     ...(bound.kind === 'budget' && bound.idleMs !== undefined && { idleMs: bound.idleMs }),
   };

@@ -88,6 +88,8 @@ export type Limit = {
   readonly overrides?: readonly Override[];
   /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
+  /** For a budget: the percentage from which the model is told that it is nearly spent. */
+  readonly tellModelAtPercent?: number;
   /** For a budget with scope AllClusters. */
   readonly spansClusters?: true;
   /** Only for a budget in dollars. */

@@ -2,7 +2,8 @@
 //
 // A sidecar enforces nothing of a policy that it cannot read, and every version takes the first good document of a
 // policy. So a field that only owners need is removed. A policy that older sidecars still cannot read is followed by a
-// stand-in, which they can: it selects the same agents, and denies their calls.
+// stand-in, which they can: it selects the same agents, and denies their calls. A field that only adds a note is
+// left out of a second copy, so that older sidecars still enforce the budget.
 
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -19,7 +20,7 @@ const DENY_ALL = {
 };
 
 /** Saves most documents a parse. */
-const MAY_BE_NEW = /"scope"|"overrides"|(label|claim|tag):|keys/;
+const MAY_BE_NEW = /"scope"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
 
 /** What is sent for one published document. A policy without these fields is sent as it is. */
 export function toSidecarDocuments(text: string): string[] {
@@ -27,19 +28,22 @@ export function toSidecarDocuments(text: string): string[] {
   const document = mapOf(parseJsonText(text));
   const spec = mapOf(document.spec);
   const limits = listOf(spec.limits).map(mapOf);
-  const hasScope = limits.some(({ budget }) => mapOf(budget).scope !== undefined);
-  const own = hasScope
-    ? JSON.stringify({ ...document, spec: { ...spec, limits: limits.map(withoutScope) } })
-    : text;
+  const without = (...fields: string[]): string =>
+    JSON.stringify({
+      ...document,
+      spec: { ...spec, limits: limits.map((each) => withoutInBudget(each, fields)) },
+    });
+  const has = (field: string): boolean => limits.some(({ budget }) => mapOf(budget)[field] !== undefined);
+  const own = [has('scope') ? without('scope') : text];
+  if (has('tellModelAtPercent')) own.push(without('scope', 'tellModelAtPercent'));
   const isNew = limits.some(({ overrides }) => overrides !== undefined) || customPartsOf(spec).length > 0;
   const enforces = limits.some(({ mode = spec.mode }) => mode !== 'Shadow');
-  return isNew && enforces ? [own, toStandIn(document)] : [own];
+  return isNew && enforces ? [...own, toStandIn(document)] : own;
 }
 
-function withoutScope(limit: Fields): Fields {
-  return limit.budget === undefined
-    ? limit
-    : { ...limit, budget: { ...mapOf(limit.budget), scope: undefined } };
+function withoutInBudget(limit: Fields, fields: readonly string[]): Fields {
+  const kept = Object.entries(mapOf(limit.budget)).filter(([name]) => !fields.includes(name));
+  return limit.budget === undefined ? limit : { ...limit, budget: Object.fromEntries(kept) };
 }
 
 function toStandIn({ apiVersion, kind, metadata, spec }: Fields): string {

@@ -43,6 +43,9 @@ type BudgetDetails = {
   readonly reserved: number;
 };
 
+/** The size of a budget, and the units that are left if open calls refund all that they may. */
+export type Balance = { readonly capacity: number; readonly left: number };
+
 /** A limit that has just reached a band of its `warnAt`, in percent. */
 export type Warning = { readonly band: number; readonly standing: Standing };
 
@@ -217,11 +220,19 @@ export class Standings {
     return warnings;
   }
 
+  /** The whole percentage of a budget that is spent, by its {@link balance}. */
+  spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
+    const balance = this.balance(chain, at, granted);
+    if (balance === undefined) return undefined;
+    const { capacity, left } = balance;
+    return capacity === 0 ? 100 : Math.max(0, Math.floor((100 * (capacity - left)) / capacity));
+  }
+
   /**
-   * The whole percentage of a budget that is spent, less what open calls on this machine may refund. Undefined if only
-   * the owner knows. `granted`: the units that the owner reserved for the call before it reported the level just now.
+   * What is left of a budget, with what open calls on this machine may refund. Undefined if only the owner knows.
+   * `granted`: the units that the owner reserved for the call before it reported the level just now.
    */
-  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
+  balance({ rules, slots }: Chain, at: number, granted?: number): Balance | undefined {
     const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
     const isLeased = this.#buckets.shares.has(slot);
     // A level from the owner is not copied into a bucket with open calls.
@@ -229,9 +240,8 @@ export class Standings {
       ? this.#elsewhere.get(slot) !== 'unknown'
       : granted !== undefined && !this.#buckets.isOpen(slot);
     if (rule.shared && !isKnown) return undefined;
-    const capacity = this.#capacityOf(rule, slot);
-    const spent = capacity - this.#leftOf(rule, slot) - this.#returnableOf(slot) - (granted ?? 0);
-    return capacity === 0 ? 100 : Math.max(0, Math.floor((100 * spent) / capacity));
+    const left = this.#leftOf(rule, slot) + this.#returnableOf(slot) + (granted ?? 0);
+    return { capacity: this.#capacityOf(rule, slot), left };
   }
 
   /** The bucket was evicted. The next key in this slot gets its own warnings. */

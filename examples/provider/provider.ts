@@ -52,6 +52,8 @@ export type ProviderOptions = {
   readonly prices?: readonly Price[];
   /** Chooses the answers, in place of the fixed text. Histories are then checked as real providers do, and recorded. */
   readonly script?: Script;
+  /** With a script: rejects thinking after a changed prefix, as Anthropic does for newer accounts and models. */
+  readonly checksPrefix?: boolean;
   /** Serves WebSockets. Without it, a handshake is answered like any other GET. */
   readonly onUpgrade?: (upgrade: Upgrade) => void;
 };
@@ -84,7 +86,7 @@ const KEEP_ALIVE_MS = 65_000;
  */
 export async function createProvider(options: ProviderOptions = {}): Promise<Provider> {
   const prices = options.prices ?? PRICES;
-  const scripted = options.script && new ScriptedModel(options.script);
+  const scripted = options.script && new ScriptedModel(options.script, options.checksPrefix);
   const exchanges = scripted?.exchanges ?? [];
   const models = prices.map((price) => price.model);
   const shared = { models, responses: new ResponseStore(), generator: scripted ?? FIXED_MODEL };

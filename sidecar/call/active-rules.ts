@@ -38,6 +38,8 @@ export type ActivePolicies = PlannedPolicies & {
   readonly asksForBudgets: boolean;
   /** Some budget, enforced or Shadow, names cheaper models. */
   readonly hasCheaperModels: boolean;
+  /** Some budget, enforced or Shadow, has `tellModelAtPercent`. */
+  readonly tellsModels: boolean;
 };
 
 function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
@@ -49,6 +51,7 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
     approvals: approvalRulesOf(planned.tools),
     asksForBudgets: planned.rules.some(({ needsApproval, shadow }) => needsApproval && !shadow),
     hasCheaperModels: planned.rules.some(({ cheaperModels }) => cheaperModels !== undefined),
+    tellsModels: planned.rules.some(({ tellModelAtPercent }) => tellModelAtPercent !== undefined),
   };
 }
 
@@ -74,6 +77,8 @@ const UNSELECTED: Stop = {
 export class ActiveRules {
   /** An admission step judges tools whatever the rules say. Set before the first call. */
   hasToolStep = false;
+  /** Some conversation has a budget note, which its requests must repeat whatever the rules say. */
+  hasKeptNotes = false;
   /** Set before the first call. */
   onClaimProblem: ClaimListener | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -106,6 +111,11 @@ export class ActiveRules {
   /** Changes whenever the rules change by which front ends read and rewrite requests: those on tools and models. */
   get readingFingerprint(): string {
     return this.#readingFingerprint;
+  }
+
+  /** A model request may get a budget note, or need an earlier one repeated. */
+  get writesBudgetNotes(): boolean {
+    return this.#policies.tellsModels || this.hasKeptNotes;
   }
 
   /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */

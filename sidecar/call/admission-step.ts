@@ -3,6 +3,7 @@
 // The driver calls the steps in order, in one or more passes. A step judges the request's calls as they are at that
 // moment. It has no timer, never responds to a client, and must not acquire anything twice.
 
+import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -12,6 +13,7 @@ import type { ModelGroup } from '../../core/decide/model-groups.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Price } from '../../core/prices/price.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
+import type { NoteWriter, PlacedNote } from '../protocol/turns/note-writer.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 import type { Fields } from '../transport/http1/fields.ts';
 import type { SettledCall } from './call-observer.ts';
@@ -123,6 +125,7 @@ export type PendingCall = {
   /** The denial that a Shadow rule other than a limit would have caused. */
   shadow: Denial | undefined;
   modelChange: ModelChange | undefined;
+  budgetNote: BudgetNote | undefined;
   /** Set with {@link onCallEnd}. */
   onEnd: ((end: CallEnd) => void) | undefined;
 };
@@ -169,10 +172,14 @@ export type AdmittedContent = {
 
 /** A model call whose body was parsed. */
 export interface EditableModelCall {
-  /** The latest turn of the conversation, if a feature reads turns and the request has a history. */
-  readonly turn: Omit<ReadTurn, 'withNote'> | undefined;
-  /** Adds a note for the model. The step must return `rewritten`. */
+  /** The latest turn of the conversation, if a step needs it and the request has a history. A simulation has no body. */
+  readonly turn: (Omit<ReadTurn, 'notes'> & { readonly notes?: NoteWriter }) | undefined;
+  /** The smallest output cap that the provider accepts, over all choices. */
+  readonly leastOutputTokens?: number | undefined;
+  /** Adds a note for the model, to this request only. The step must return `rewritten`. */
   addNote(note: string): void;
+  /** Sets the notes that later requests of the conversation will have too. The step must return `rewritten`. */
+  keepNotes(notes: readonly PlacedNote[]): void;
   /** The id of the response, stored at the provider, that the call continues. */
   readonly previousAnswer?: string | undefined;
   /** The model's price at this upstream, if it has one. */

@@ -288,8 +288,15 @@ export class Admission implements OpenAdmission {
     for (const run of this.#runs) run?.decided?.(denial);
     const others = this.#giveUp(denied);
     denied.caller.denied(denial.waitMs);
-    const { request, waited, modelChange } = denied;
-    const recorded = deny(this.#context, { call: request.call, denial, waited, decidingMs, modelChange });
+    const { request, waited, modelChange, budgetNote } = denied;
+    const recorded = deny(this.#context, {
+      call: request.call,
+      denial,
+      waited,
+      decidingMs,
+      modelChange,
+      budgetNote,
+    });
     for (const call of others) this.#recordAbandoned(call);
     return () => submission.decided({ kind: 'denied', recorded });
   }
@@ -342,6 +349,7 @@ function toPending(
     waited,
     shadow: undefined,
     modelChange: undefined,
+    budgetNote: undefined,
     onEnd: undefined,
   };
 }

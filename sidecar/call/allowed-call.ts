@@ -73,6 +73,7 @@ export class AllowedCall {
       decidingMs,
       outputCap: cap?.tokens,
       modelChange,
+      budgetNote: pending.budgetNote,
     };
     this.#context = context;
     for (const { decision, group, request: reserved } of reservations)

@@ -1,5 +1,6 @@
 // The events of a call, for the decision log, the metrics and the usage totals.
 
+import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { CallCost } from '../../core/call/cost.ts';
 import type { ModelUsage } from '../../core/call/other-models.ts';
@@ -26,6 +27,7 @@ export type DecidedCall = {
   readonly outputCap?: number | undefined;
   /** Undefined if no policy, enforced or Shadow, changes the model. */
   readonly modelChange?: ModelChange | undefined;
+  readonly budgetNote?: BudgetNote | undefined;
   /** The time from the request's last needed byte to the decision, without holds, in fractional milliseconds. */
   readonly decidingMs: number;
 };

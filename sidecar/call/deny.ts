@@ -1,5 +1,6 @@
 // Records a denial. Every denied call passes through here, and its front end then renders it in its own protocol.
 
+import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -16,6 +17,7 @@ export type DenialToRecord = {
   /** See `DecidedCall`. */
   readonly decidingMs?: number;
   readonly modelChange?: ModelChange | undefined;
+  readonly budgetNote?: BudgetNote | undefined;
 };
 
 /** What the caller receives. */
@@ -26,11 +28,11 @@ const UNCHARGED = { charged: undefined, shadow: undefined };
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, denial, waited = AT_ONCE, decidingMs = 0, modelChange }: DenialToRecord,
+  { call, denial, waited = AT_ONCE, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
 ): RecordedDenial {
   const id = nextDecisionId();
   const { revision } = governor.active.policies;
-  observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, ...UNCHARGED });
+  observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
   return { denial: withGuessSaid(denial, call), decisionId: id };
 }
 

@@ -1,6 +1,7 @@
 // The program that starts a sidecar: what it gives to every part, and the events that it receives.
 
 import type { Approval, Question } from '../../core/approvals/approval.ts';
+import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
@@ -37,7 +38,7 @@ export type HostProgram = {
 /** The limit that decided a call, or only the policy if no limit did. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
-/** A call that was held, denied or given another model, or that a Shadow policy would have treated so. */
+/** A call that was held, denied, or given another model or a budget note, or that a Shadow policy would have treated so. */
 export type LimitedCall = {
   /** The id of the decision. */
   readonly id: string;
@@ -53,6 +54,7 @@ export type LimitedCall = {
   readonly waitMs: number;
   readonly heldMs: number;
   readonly modelChange?: ModelChange | undefined;
+  readonly budgetNote?: BudgetNote | undefined;
   /** Set if a top-up of the binding budget would help: the values of the call's key in it. */
   readonly budgetKey?: Readonly<Record<string, string>> | undefined;
 };

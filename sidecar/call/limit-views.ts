@@ -6,7 +6,7 @@ import type { Decider, DeciderCounts } from '../../core/decide/decider.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import type { Standing, Standings, Warning } from '../../core/view/standing.ts';
+import type { Balance, Standing, Standings, Warning } from '../../core/view/standing.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
 export class LimitViews {
@@ -52,6 +52,11 @@ export class LimitViews {
   /** See `Standings.spentPercent`. */
   spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
     return this.#decider.standings.spentPercent(chain, at, granted);
+  }
+
+  /** See `Standings.balance`. */
+  balance(chain: Chain, at: number, granted?: number): Balance | undefined {
+    return this.#decider.standings.balance(chain, at, granted);
   }
 
   /** The limits of an allowed call that have just reached a band of their `warnAt`. */

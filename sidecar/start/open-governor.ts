@@ -29,6 +29,7 @@ import { OwnBudgets } from '../state/own-budgets.ts';
 import type { PersistentUsage } from '../state/persistent-usage.ts';
 import { reportAdaptations } from '../steps/adaptive/adaptation-report.ts';
 import { openApprovals } from '../steps/approvals/open-approvals.ts';
+import type { RecordStore } from '../steps/model-tools/record-store.ts';
 import { RunawayWatch } from '../steps/runaways/runaway-watch.ts';
 import { createSteps } from '../steps/steps.ts';
 import { StopSources } from '../steps/stops/stop-sources.ts';
@@ -45,7 +46,13 @@ export async function openGovernor(
     metrics,
     saved,
     egress,
-  }: ProcessContext & { readonly egress: Egress; readonly metrics: Metrics; readonly saved: PersistentUsage },
+    notes,
+  }: ProcessContext & {
+    readonly notes: RecordStore;
+    readonly egress: Egress;
+    readonly metrics: Metrics;
+    readonly saved: PersistentUsage;
+  },
 ) {
   const stopsChanged = (all: readonly StopAction[]): void => stops.setActions('control', all);
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
@@ -80,7 +87,7 @@ export async function openGovernor(
   const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
   const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
-  const steps = createSteps({ governor, clock, runaways, parked });
+  const steps = createSteps({ governor, clock, runaways, parked, notes: { store: notes, log: parts.log } });
   return { governor, control, stops, steps, runaways, keeper, metrics, budgets, edits };
 }
 

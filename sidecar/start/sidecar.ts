@@ -92,7 +92,8 @@ async function start(
   const context = { clock, lifecycle, metrics, log: parts.log, egress: toEgress(settings, parts.log) };
   const bypass = openBypassWatch(settings, parts, context);
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  const governorParts = await openGovernor(settings, parts, { ...context, saved });
+  const notes = new RecordStore(recordsFolder(settings, parts, 'notes'), clock, parts.log, 'budget notes');
+  const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
   const { prices, userTokens } = await openSettings(settings, parts, control, {
     ...context,
@@ -155,7 +156,7 @@ async function start(
     signing: settings,
     clientSeen: bypass?.clientSeen,
     person: toPersonRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
-    withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
+    withheld: new RecordStore(recordsFolder(settings, parts, 'withheld'), clock, parts.log),
     ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
@@ -240,11 +241,11 @@ function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts
 }
 
 /**
- * The folder for records of withheld tool calls. `flyball run` saves them because a later run may resume the session.
+ * The folder for withheld tool calls or budget notes. `flyball run` saves them because a later run may resume the session.
  */
-function withheldFolder(settings: SidecarSettings, parts: SidecarParts): string | undefined {
+function recordsFolder(settings: SidecarSettings, parts: SidecarParts, name: string): string | undefined {
   const folder = stateFolder(settings, parts);
-  return folder === undefined ? undefined : resolve(folder, 'withheld');
+  return folder === undefined ? undefined : resolve(folder, name);
 }
 
 /** The dependencies that the HTTP proxy and the gRPC API share. */

@@ -5,6 +5,7 @@ import type { AdmissionStep } from '../call/admission-step.ts';
 import type { Governor } from '../call/governor.ts';
 import { approvals } from './approvals/approvals.ts';
 import type { ParkedCalls } from './approvals/parked-calls.ts';
+import { budgetNotes, type NoteParts } from './budget-notes/budget-notes.ts';
 import { cheaperModels } from './cheaper-models.ts';
 import { callsFitTogether } from './joint-calls.ts';
 import { ownLimits, payerLimits } from './limits.ts';
@@ -18,9 +19,11 @@ export type StepParts = {
   readonly clock: Clock;
   readonly runaways: RunawayWatch;
   readonly parked: ParkedCalls;
+  /** Left out in a simulation, whose calls have no history. */
+  readonly notes?: NoteParts;
 };
 
-export function createSteps({ governor, clock, runaways, parked }: StepParts): AdmissionStep[] {
+export function createSteps({ governor, clock, runaways, parked, notes }: StepParts): AdmissionStep[] {
   return [
     sessionsAndStops(governor.active, clock),
     conversations(runaways, clock),
@@ -28,6 +31,7 @@ export function createSteps({ governor, clock, runaways, parked }: StepParts): A
     cacheMisses(runaways, clock),
     callsFitTogether(governor),
     cheaperModels(governor),
+    ...(notes === undefined ? [] : [budgetNotes(governor, notes)]),
     approvals(governor, clock, parked),
     // A batch brings its own step (batches.ts), which knows its input.
     { begin: (admission) => admission.content.batch?.begin(admission) },

@@ -33,6 +33,7 @@ const DECISION: Required<DecisionRecord> = {
   denial: { ...DENIAL, policy: VIOLATION.policy, violations: [{ ...VIOLATION, ...CAUSES, maxPerCall: 7 }] },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
+  budgetNote: { outcome: 'told', policy: 'agents/code-review', limit: 'day', isSigned: true },
   priorities: { namespace: 'High', cluster: 'Normal' },
 };
 const SETTLEMENT: Required<SettlementRecord> = { ...settlementOf(ID), cut: true, isPriceGuessed: true };

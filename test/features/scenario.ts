@@ -189,6 +189,7 @@ function drawBudget(dice: Dice, unit: Unit, limit: number | string): object {
     timeZone: [isTotal ? 0 : 0.2, () => 'Europe/Paris'],
     pace: [isTotal ? 0 : 0.2, () => ({ headStartPercent: 50 })],
     resetAfterIdle: [isTotal ? 0.3 : 0, () => '1m'],
+    tellModelAtPercent: [/Requests|USD|Tokens/.test(unit) ? 0.3 : 0, () => 30],
   });
   const cheaper = () => [{ fromSpentPercent: 30, replace: 'gpt-4o', with: 'gpt-4o-mini' }];
   return {

@@ -1,5 +1,5 @@
 // `make clients`: real packages under `flyball run`. Writes what was seen into the four results.json, for docs/reference/errors.md. CLIENT runs
-// those whose names begin so, TABLE (limits, tools, capture, offers, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
+// those whose names begin so, TABLE (limits, tools, capture, offers, notes, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -16,6 +16,7 @@ import { followGuide } from './capture/guide.ts';
 import { type Outcome, tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
 import { COMPARED_PROGRAMS } from './differential/programs.ts';
+import { NOTED_AGENTS, tryNotes } from './notes/trial.ts';
 import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
 import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
@@ -53,13 +54,15 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const names = [...PACKAGES, ...TOOL_PACKAGES, ...COMPARED_PROGRAMS].map(({ name }) => name).concat(GUIDE);
+const names = [...PACKAGES, ...TOOL_PACKAGES, ...NOTED_AGENTS, ...COMPARED_PROGRAMS]
+  .map(({ name }) => name)
+  .concat(GUIDE);
 if (
-  !['', 'limits', 'tools', 'capture', 'offers', 'differences'].includes(TABLE) ||
+  !['', 'limits', 'tools', 'capture', 'offers', 'notes', 'differences'].includes(TABLE) ||
   !names.some((name) => name.startsWith(CLIENT))
 ) {
   console.error(
-    `TABLE takes limits, tools, capture, offers or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
+    `TABLE takes limits, tools, capture, offers, notes or differences, and CLIENT the start of one of these:\n${names.join('\n')}`,
   );
   process.exit(2);
 }
@@ -94,6 +97,10 @@ if ('offers'.startsWith(TABLE)) {
     console.log(`${client.name} ${client.version}, offers: ${failures.length > 0 ? 'FAILED' : 'recorded'}`);
     report({ cell: undefined, failures, text: failures.join('\n') });
   }
+}
+if ('notes'.startsWith(TABLE)) {
+  for (const agent of NOTED_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
+    console.log(`${agent.name}, notes: ${report(await tryNotes(agent))}`);
 }
 if ('differences'.startsWith(TABLE)) {
   await fillRows('differential/results.json', COMPARED_PROGRAMS, async (program) => {

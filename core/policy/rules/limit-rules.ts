@@ -1,6 +1,6 @@
 // Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
 
-import { UNITS, type Unit } from '../../call/unit.ts';
+import { METERED_UNITS, UNITS, type Unit } from '../../call/unit.ts';
 import { attempt } from '../../common/attempt.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
@@ -217,10 +217,11 @@ export function checkRepeats(list: unknown, path: Path): Finding[] {
   });
 }
 
-/** Findings in `budget.pace` and `cheaperModels` of the raw limit at `path`. */
+/** Findings in `budget.pace`, `budget.tellModelAtPercent` and `cheaperModels` of the raw limit at `path`. */
 function checkLasting(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   return [
     ...checkPace(mapOf(limit.budget), [...path, 'budget', 'pace']),
+    ...checkTellModel(mapOf(limit.budget), unit, [...path, 'budget', 'tellModelAtPercent']),
     ...checkCheaperModels(limit, unit, [...path, 'cheaperModels']),
   ];
 }
@@ -230,6 +231,12 @@ function checkPace({ pace, period }: Fields, path: Path): Finding[] {
   return [
     invalid(path, 'does not go with period Total, which never ends: remove it, or give another period'),
   ];
+}
+
+function checkTellModel({ tellModelAtPercent }: Fields, unit: Unit | undefined, path: Path): Finding[] {
+  if (tellModelAtPercent === undefined || unit === undefined) return [];
+  if (unit === 'Requests' || METERED_UNITS.has(unit)) return [];
+  return [invalid(path, `may not be used with unit ${unit}: it needs a budget in USD, requests or tokens`)];
 }
 
 function checkCheaperModels(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {

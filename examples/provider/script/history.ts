@@ -8,7 +8,12 @@ import type { Conversation } from './script.ts';
 export type History = Omit<Conversation, 'api'> & { readonly problems: readonly string[] };
 
 /** A block that the model has generated, within its answer. */
-export type Origin = { readonly output: Output; readonly answer: readonly Output[] };
+export type Origin = {
+  readonly output: Output;
+  readonly answer: readonly Output[];
+  /** See `prefixOf`. Undefined unless prefixes are checked. */
+  readonly prefix?: string | undefined;
+};
 
 /** Every generated block, by its signature. */
 export type Origins = ReadonlyMap<unknown, Origin>;

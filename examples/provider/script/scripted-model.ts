@@ -6,6 +6,7 @@ import type { Model, ModelRequest, Plan } from '../model.ts';
 import { signatureOf, toOutputs } from '../output.ts';
 import { type Reply, type ReplyBody, toBytes } from '../reply.ts';
 import { readAnthropicHistory } from './anthropic-history.ts';
+import { checkPrefixes, prefixOf } from './anthropic-prefix.ts';
 import { readChatHistory } from './chat-history.ts';
 import { readGeminiHistory } from './gemini-history.ts';
 import type { History, Origin } from './history.ts';
@@ -28,8 +29,10 @@ export class ScriptedModel implements Model {
   readonly #origins = new Map<string, Origin>();
   readonly #responses = new ResponsesHistories();
   readonly #script: Script;
+  readonly #checksPrefix: boolean;
 
-  constructor(script: Script) {
+  constructor(script: Script, checksPrefix = false) {
+    this.#checksPrefix = checksPrefix;
     this.#script = script;
   }
 
@@ -37,7 +40,8 @@ export class ScriptedModel implements Model {
     const fields = parseFields(request) ?? {};
     const { problems: found, ...history } = this.#read(api, fields);
     const conversation = { api, ...history };
-    const problems = 'problem' in plan ? [plan.problem] : found;
+    const changed = this.#checksPrefix && api === 'anthropic' ? checkPrefixes(fields, this.#origins) : [];
+    const problems = 'problem' in plan ? [plan.problem] : [...found, ...changed];
     const reply =
       'problem' in plan || problems.length > 0
         ? deny(problems.join('; '))
@@ -66,7 +70,8 @@ export class ScriptedModel implements Model {
     const blocks = scripted.filter(({ kind }) => api !== 'chat' || kind !== 'thinking');
     const answer = toOutputs(blocks, planned.number);
     const generation = withOutputs(planned, answer);
-    for (const output of answer) this.#origins.set(signatureOf(output), { output, answer });
+    const prefix = this.#checksPrefix ? prefixOf(body) : undefined;
+    for (const output of answer) this.#origins.set(signatureOf(output), { output, answer, prefix });
     if (api === 'responses') this.#responses.add(body, generation);
     return generation;
   }

@@ -7,6 +7,7 @@ import type { Prices } from '../../protocol/meter/prices.ts';
 import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import { bodyWithModel, pathWithModel } from '../../protocol/read-request/model-field.ts';
 import { routeOf } from '../../protocol/route.ts';
+import type { Notes, PlacedNote } from '../../protocol/turns/note-writer.ts';
 import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -32,11 +33,13 @@ type ChangedRequest = Pick<ModelRequest, 'target' | 'endpoint'> & {
 type ParsedCall = Pick<ModelRequest, 'endpoint' | 'body'> & {
   readonly facts: RequestFacts;
   readonly turn: ReadTurn | undefined;
+  /** Those that `body` already has. */
+  readonly notes: Notes;
 };
 
 export class EditableCall implements EditableModelCall {
-  /** The body with the note; undefined unless one was added. */
-  noted: Buffer | undefined;
+  /** The notes that the request has when it is read again. */
+  notes: Notes;
   /** What is sent instead of the call; undefined while it has its own model. */
   changed: MeteredCalls | undefined;
   readonly #prices: Prices;
@@ -55,6 +58,7 @@ export class EditableCall implements EditableModelCall {
     this.#prices = prices;
     this.#request = request;
     this.#parsed = parsed;
+    this.notes = parsed.notes;
     this.#target = request.target;
   }
 
@@ -62,8 +66,17 @@ export class EditableCall implements EditableModelCall {
     return this.#parsed.turn;
   }
 
+  get leastOutputTokens(): number | undefined {
+    const { output } = this.#parsed.facts;
+    return output && output.least * output.answers;
+  }
+
   addNote(note: string): void {
-    this.noted = this.turn?.withNote(note);
+    this.notes = { ...this.notes, transient: note };
+  }
+
+  keepNotes(notes: readonly PlacedNote[]): void {
+    this.notes = { ...this.notes, kept: notes };
   }
 
   get previousAnswer(): string | undefined {

@@ -6,6 +6,7 @@ import type { SubmittedCalls } from '../../call/admission.ts';
 import { TOO_MANY_JOBS } from '../../late/late-settlements.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
+import { NO_NOTES } from '../../protocol/turns/note-writer.ts';
 import { ModelTurn, type TurnHost } from '../../steps/model-tools/model-turn.ts';
 import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
@@ -68,19 +69,22 @@ export class ModelCall {
   /** Reads and parses the body. */
   read(): void {
     const { maxBodyBytes: maxBytes, governor, measuresCacheLoss = false } = this.#context;
-    const readsTurn = measuresCacheLoss || governor.active.policies.anomaly !== undefined;
+    const readsTurn =
+      measuresCacheLoss ||
+      governor.active.policies.anomaly !== undefined ||
+      governor.active.writesBudgetNotes;
     const reading = { endpoint: this.#endpoint, maxBytes, readsTurn, toFinder: () => this.#toFinder() };
     readParsedBody(this.#request.messages, reading, (parsed) => {
       if (parsed.kind === 'denied') this.#host.deny(parsed.denial);
       else if (parsed.kind === 'too-large') this.#decideUnread(parsed.body);
       else if (parsed.facts.background) void this.#prepareJob(parsed);
-      else this.#prepare(parsed, parsed.decoded);
+      else this.#prepare(parsed);
     });
   }
 
   async #prepareJob(parsed: Parsed): Promise<void> {
     if (!(await this.#context.late.hasRoom())) this.#request.whyUnmetered = TOO_MANY_JOBS;
-    this.#prepare(parsed, parsed.decoded);
+    this.#prepare(parsed);
   }
 
   /** Takes the GET with which a client follows a redirect of its model call. */
@@ -123,8 +127,8 @@ export class ModelCall {
     this.#turn?.close();
   }
 
-  /** Applies the active rules to the request. `body` is its decoded body, perhaps with a note added. */
-  #prepare(parsed: Parsed, body: Buffer): void {
+  /** Applies the active rules to the request, and writes these notes into it. */
+  #prepare(parsed: Parsed, notes = NO_NOTES): void {
     const { facts, decoded, asking, turn } = parsed;
     const { mayCopy } = this.#host;
     if (!mayCopy(decoded.length)) {
@@ -134,16 +138,22 @@ export class ModelCall {
     this.#request.restore();
     this.#facts = facts.calls[0] ?? NO_FACTS;
     this.#prepared = this.#toTurn();
+    const body = notes === NO_NOTES ? decoded : (turn?.notes.write(notes) ?? decoded);
     const prepared = this.#prepared?.prepare(body, this.#facts, facts.background) ?? body;
     const decide = (sent: RequestFacts, plain: Buffer): void => {
       const read = { facts: sent, endpoint: this.#endpoint };
-      const model = new EditableCall(this.#context, this.#request, { ...read, body: plain, turn }, mayCopy);
+      const model = new EditableCall(
+        this.#context,
+        this.#request,
+        { ...read, body: plain, turn, notes },
+        mayCopy,
+      );
       this.#host.decide(read, {
         model,
         asking: sent === facts ? asking : undefined,
         decodedBytes: decoded === facts.body ? 0 : decoded.length,
         copiedBytes: sent === facts ? 0 : Math.max(plain.length, decoded.length),
-        readAgain: () => this.#prepare(parsed, model.noted ?? body),
+        readAgain: () => this.#prepare(parsed, model.notes),
       });
     };
     if (prepared === decoded) decide(facts, decoded);
@@ -158,7 +168,7 @@ export class ModelCall {
       const model = new EditableCall(
         this.#context,
         this.#request,
-        { ...read, body, turn: undefined },
+        { ...read, body, turn: undefined, notes: NO_NOTES },
         this.#host.mayCopy,
       );
       this.#host.decide(read, { model, copiedBytes: body.length, readAgain: () => this.#askAgain(toBody) });

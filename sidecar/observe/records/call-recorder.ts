@@ -160,10 +160,11 @@ function recordDecision(
     waited,
     outputCap: decided.outputCap,
     modelChange: decided.modelChange,
+    budgetNote: decided.budgetNote,
     priorities: outcome === 'allow' ? undefined : records.priorities(),
   });
-  const { id, modelChange } = decided;
-  if (outcome === 'allow' && modelChange === undefined) return;
+  const { id, modelChange, budgetNote } = decided;
+  if (outcome === 'allow' && modelChange === undefined && budgetNote === undefined) return;
   const { waitMs = 0, reason } = decided.denial ?? {};
   const { agent, tool } = call;
   records.limited({
@@ -177,6 +178,7 @@ function recordDecision(
     waitMs,
     heldMs: waited.heldMs,
     modelChange,
+    budgetNote,
     budgetKey: budgetKeyOf(decided),
   });
 }

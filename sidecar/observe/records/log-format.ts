@@ -103,6 +103,7 @@ export class LogFormat {
       (call.isFromModel === true ? ',"fromModel":true' : '') +
       priorities(decision) +
       (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
+      (decision.budgetNote === undefined ? '' : `,"budgetNote":${JSON.stringify(decision.budgetNote)}`) +
       restraints(decision) +
       `,"limits":[${this.#limits(denial?.violations, decision.tightest)}` +
       (call.isPriceGuessed ? '],"priceGuessed":true}\n' : ']}\n')

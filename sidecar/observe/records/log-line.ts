@@ -1,6 +1,7 @@
 // The types of decision log lines, and their parser. Every field of a line is listed here; none holds a prompt, a tool
 // argument, a key or a path. `log-format.ts` writes the lines.
 
+import type { BudgetNote } from '../../../core/budget-notes/budget-note.ts';
 import type { Call, CallKind, CustomValues } from '../../../core/call/call.ts';
 import { parseCustomValues } from '../../../core/call/custom-parts.ts';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -31,6 +32,7 @@ export type DecisionRecord = {
   /** The cap on output tokens that a strict limit imposed. Undefined if the call kept its own cap. */
   readonly outputCap?: number | undefined;
   readonly modelChange?: ModelChange | undefined;
+  readonly budgetNote?: BudgetNote | undefined;
   /** The priorities of its agent. Left out for a call that was allowed at once. */
   readonly priorities?: Priorities | undefined;
 };
@@ -112,6 +114,8 @@ export type DecisionLine = {
   readonly fromModel?: true;
   /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
   readonly modelChange?: ModelChange;
+  /** Present if the model was told about its budget, or should have been and was not. */
+  readonly budgetNote?: BudgetNote;
   /** Present if the call was not allowed at once and a priority is not Normal. */
   readonly priorities?: Priorities;
   readonly waitMs: number;
@@ -173,7 +177,14 @@ const DECISION_FIELDS: Readonly<
   Record<
     Exclude<
       keyof DecisionLine,
-      'limits' | 'keys' | 'fromModel' | 'detail' | 'priorities' | 'modelChange' | 'priceGuessed'
+      | 'limits'
+      | 'keys'
+      | 'fromModel'
+      | 'detail'
+      | 'priorities'
+      | 'modelChange'
+      | 'budgetNote'
+      | 'priceGuessed'
     >,
     FieldType
   >
@@ -200,6 +211,13 @@ const DECISION_FIELDS: Readonly<
   heldMs: 'number',
   askedMs: 'number',
   outputCap: 'number',
+};
+
+const NOTE_FIELDS: Readonly<Record<keyof BudgetNote, FieldType>> = {
+  outcome: 'string',
+  policy: 'string',
+  limit: 'string',
+  isSigned: 'boolean',
 };
 
 const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>, FieldType>> = {
@@ -263,6 +281,7 @@ function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | 
     ...readKeys(raw.keys),
     ...readPriorities(raw.priorities),
     ...readModelChange(raw.modelChange),
+    ...readBudgetNote(raw.budgetNote),
     limits,
   } as unknown as DecisionLine;
 }
@@ -290,6 +309,11 @@ function readModelChange(raw: unknown): { readonly modelChange?: object } {
   if (!isMap(raw)) return {};
   const change = pick(raw, CHANGE_FIELDS);
   return change === undefined ? {} : { modelChange: { ...change, ...pick(raw, { spentPercent: 'number' }) } };
+}
+
+function readBudgetNote(raw: unknown): { readonly budgetNote?: object } {
+  const budgetNote = isMap(raw) ? pick(raw, NOTE_FIELDS) : undefined;
+  return budgetNote === undefined ? {} : { budgetNote };
 }
 
 function pick(

@@ -1,8 +1,7 @@
 // The items in a request's history, each parsed on demand.
 
 import type { Steps } from '../../../lib/runtime/slices.ts';
-import { applySplices, type Splice } from '../json/body-splice.ts';
-import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
+import { type JsonObject, mapOf } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
@@ -50,15 +49,6 @@ export class History {
     return pieces;
   }
 
-  /** Creates `ReadTurn.withNote`. The function retains nothing that was parsed. */
-  toNoting(): (text: string) => Buffer {
-    const last = this.length - 1;
-    return withNote.bind(undefined, this.#scan.bytes, this.#dialect, {
-      start: this.#startAt(last),
-      end: this.#endAt(last),
-    });
-  }
-
   #startAt(at: number): number {
     return this.#bounds[2 * at] ?? 0;
   }
@@ -68,30 +58,11 @@ export class History {
   }
 }
 
-function withNote(
-  body: Buffer,
-  dialect: TurnDialect,
-  { start, end }: { start: number; end: number },
-  text: string,
-): Buffer {
-  const { note } = dialect;
-  const item =
-    note.kind === 'added'
-      ? note.toItem(text)
-      : note.toItem(text, toItem(parseJson(body.subarray(start, end))));
-  if (item === undefined || dialect.barsNote?.(mapOf(parseJson(body)))) return body;
-  const splice: Splice =
-    note.kind === 'added'
-      ? { at: end, removedBytes: 0, inserted: `,${JSON.stringify(item)}` }
-      : { at: start, removedBytes: end - start, inserted: JSON.stringify(item) };
-  return applySplices(body, [splice]);
-}
-
 /** Returns an empty item if it contains an invalid string. */
 function* takeItem(scan: JsonScan, start: number, end: number): Steps<JsonObject> {
   try {
     const isLong = scan.outline?.parts.has(start);
-    return toItem(
+    return toHistoryItem(
       isLong ? yield* takeValue(scan.again(start, end)) : JSON.parse(scan.bytes.toString('utf8', start, end)),
     );
   } catch {
@@ -99,6 +70,7 @@ function* takeItem(scan: JsonScan, start: number, end: number): Steps<JsonObject
   }
 }
 
-function toItem(value: unknown): JsonObject {
+/** An input that is a plain text is one user message. */
+export function toHistoryItem(value: unknown): JsonObject {
   return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
 }

@@ -13,12 +13,18 @@ export type ConversationPiece =
 
 export interface TurnDialect {
   piecesOf(item: JsonObject): ConversationPiece[];
-  /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. */
+  /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. Later
+   * requests repeat a note that `isKept`. */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): JsonObject }
-    | { readonly kind: 'joined'; toItem(text: string, last: JsonObject): JsonObject | undefined };
-  /** Whether a note could make the provider reject this request, or later ones. */
+    | {
+        readonly kind: 'joined';
+        toItem(text: string, last: JsonObject, isKept: boolean): JsonObject | undefined;
+      };
+  /** Whether the provider would reject this request with a note. */
   barsNote?(request: JsonObject): boolean;
+  /** Whether the signature of reasoning may cover the earlier messages, so that later requests must repeat a note. */
+  signsHistory?(request: JsonObject): boolean;
 }
 
 /**

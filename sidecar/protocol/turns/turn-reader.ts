@@ -11,6 +11,7 @@ import type { Item, JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import { History, MAX_FIRST_ITEMS } from './history.ts';
+import { NoteWriter } from './note-writer.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** The most pieces that are read for the last turn. */
@@ -23,11 +24,7 @@ export type ReadTurn = ConversationTurn & {
   readonly link?: TurnLink | undefined;
   /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;
-  /**
-   * Returns the body with this text appended to its history. Returns it unchanged if the provider could then reject
-   * this or later calls.
-   */
-  withNote(text: string): Buffer;
+  readonly notes: NoteWriter;
 };
 
 type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
@@ -61,7 +58,7 @@ export function* readTurnInSteps(
     opening,
     link: turn && (yield* linkOf(history, turn, opening)),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
-    withNote: history.toNoting(),
+    notes: new NoteWriter(scan.bytes, dialect, bounds),
   };
 }
 

@@ -36,12 +36,19 @@ export class RecordStore {
   readonly #folder: string | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #log: Pick<Log, 'warn'>;
+  readonly #content: string;
   readonly #entries = new BoundedMap<Entry>(MAX_BYTES, ({ text }) => sizeOf(text));
   #diskBytes = 0;
   #hasWarned = false;
 
-  /** The folder is created when the first record is written. */
-  constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
+  /** The folder is created when the first record is written. `content` names the records in a warning. */
+  constructor(
+    folder: string | undefined,
+    clock: Pick<Clock, 'wallMs'>,
+    log: Pick<Log, 'warn'>,
+    content = 'withheld tool calls',
+  ) {
+    this.#content = content;
     this.#folder = folder;
     this.#clock = clock;
     this.#log = log;
@@ -61,6 +68,12 @@ export class RecordStore {
     this.#touch(key, entry);
     const { format, record } = mapOf(parseExactly(entry.text));
     return format === FORMAT ? record : undefined;
+  }
+
+  /** Replaces the record in memory with that on disk, if there is one. */
+  reload(key: string): void {
+    const entry = this.#read(key);
+    if (entry !== undefined) this.#entries.setNewest(key, entry);
   }
 
   /**
@@ -120,7 +133,7 @@ export class RecordStore {
       return step();
     } catch (error) {
       if (!this.#hasWarned)
-        this.#log.warn('withheld tool calls cannot be kept on disk: a restart forgets them', { error });
+        this.#log.warn(`${this.#content} cannot be kept on disk: a restart forgets them`, { error });
       this.#hasWarned = true;
       return undefined;
     }

@@ -106,7 +106,7 @@ class JudgedConversation implements StepRun {
       this.#headerText = undefined;
       return undefined;
     }
-    content.model?.addNote(`[Flyball] ${note}`);
+    content.model?.addNote(note);
     return { kind: 'rewritten' };
   }
 

@@ -63,7 +63,7 @@ export type ReceivedRequest = {
   body: Buffer;
 };
 
-export type InternetOptions = Pick<ProviderOptions, 'script' | 'behaviour'> & {
+export type InternetOptions = Pick<ProviderOptions, 'script' | 'checksPrefix' | 'behaviour'> & {
   /** In a namespace of `namespace.ts`, the hosts are at port 443. */
   readonly isInNamespace?: boolean;
   /** In a namespace, every other name resolves too, and its host answers 404. */

@@ -56,3 +56,17 @@ it('ever new names of tools do not flood the terminal', () => {
   const tools = Array.from({ length: 100 }, (_, n) => `delete_${n}`);
   expect(linesOf(tools, ['later'])).toHaveLength(11);
 });
+
+it('each outcome of a budget note is reported once, and again after the note was withdrawn', () => {
+  const lines: string[] = [];
+  const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
+  const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '', wallMs: 0 } as const;
+  for (const outcome of ['no-history', 'no-history', 'told', 'told', 'resumed', 'told'] as const)
+    notes.limited({ ...allowed, budgetNote: { outcome, policy: 'cost', limit: 'day', isSigned: true } });
+  expect(lines).toEqual([
+    expect.stringMatching(/node was not told that the budget .*day is nearly spent: .*earlier response/),
+    expect.stringMatching(/node was told .* finish or save .*only through Flyball/),
+    expect.stringContaining('no longer applies'),
+    lines[1],
+  ]);
+});

@@ -212,6 +212,7 @@ const RATE_ROWS: readonly BadPolicy[] = [
   ['a burst lets something pass', withRate({ burst: 0 }), 'spec.limits[0].rates[0].burst', '0', 'must be above 0, or no call ever fits'],
   ['a forbidden thing has no burst', withRate({ limit: 0, burst: 5 }), 'spec.limits[0].rates[0].burst', '5', 'has no effect with limit 0'],
   ['a budget in total has no pace', withLimit({ rates: undefined, budget: { limit: 5, period: 'Total', pace: { headStartPercent: 10 } } }), 'spec.limits[0].budget.pace', '{"headStartPercent":10}', 'does not go with period Total'],
+  ['a model is not told about tool calls', withLimit({ unit: 'ToolCalls', rates: undefined, budget: { limit: 5, period: 'Day', tellModelAtPercent: 90 } }), 'spec.limits[0].budget.tellModelAtPercent', '90', 'needs a budget in USD, requests or tokens'],
   ['cheaper models need a budget', withLimit({ unit: 'USD', rates: [{ limit: '5', window: '1m' }], cheaperModels: [cheaper] }), 'spec.limits[0].cheaperModels', '[{', 'only with a budget in USD'],
   ['cheaper models need dollars', withLimit({ ...daily, unit: 'TotalTokens', cheaperModels: [cheaper] }), 'spec.limits[0].cheaperModels', '[{', 'only with a budget in USD'],
   ['a model does not replace itself', withLimit({ ...daily, cheaperModels: [{ ...cheaper, with: 'a' }] }), 'spec.limits[0].cheaperModels[0].with', '"a"', 'name a cheaper one'],

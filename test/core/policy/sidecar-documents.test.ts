@@ -29,6 +29,18 @@ it.each(['Cluster', 'AllClusters'])('scope %s is not sent', (scope) => {
   );
 });
 
+it('a sidecar that cannot read tellModelAtPercent still enforces the budget, and reports the field', () => {
+  const budget = { limit: 5, period: 'Day' };
+  const [own = '', ...rest] = send(
+    withLimit({ rates: undefined, budget: { ...budget, tellModelAtPercent: 90 } }),
+  );
+  expect(read([own, ...rest]).policies[0]?.limits[0]?.tellModelAtPercent).toBe(90);
+  expect(read([own.replace('tellModel', 'later'), ...rest])).toMatchObject({
+    policies: read(send(withLimit({ rates: undefined, budget }))).policies,
+    unread: expect.any(Array),
+  });
+});
+
 it.each([
   { per: ['label:team'] },
   { per: ['user'], overrides: [{ key: { user: 'ann' }, limit: 1 }] },

@@ -6,7 +6,7 @@ import { startInternet } from '../../cli/capture/internet.ts';
 import { CLAUDE_TOOLS, CODEX_FUNCTIONS, PROGRAMS } from '../packages.ts';
 import { createHome, runInHome } from '../run-client.ts';
 
-type Agent = {
+export type Agent = {
   readonly name: string;
   readonly command: readonly string[];
   /** The path of its model calls at a sidecar. */

@@ -52,7 +52,7 @@ describe.each([
   });
 
   it('a note leaves them whole', () => {
-    expect(String(read({ result: long('middle') })?.withNote('note'))).toContain(
+    expect(String(read({ result: long('middle') })?.notes.write({ kept: [], transient: 'note' }))).toContain(
       JSON.stringify(long('middle')).slice(1, -1),
     );
   });

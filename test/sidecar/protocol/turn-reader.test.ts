@@ -43,14 +43,14 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
 
   it('takes a note at its end, and keeps all before it', () => {
     const [items = []] = Object.values(historyOf(api, [POLL]));
-    const text = 'a "note"';
+    const text = '[Flyball] a "note"';
     const last = {
       anthropic: [items[2], { role: 'user', content: text }],
       chat: [{ ...items[2], content: `${POLL.result}\n\n${text}` }],
       responses: [items[2], { role: 'user', content: text }],
       gemini: [items[2], { role: 'user', parts: [{ text }] }],
     };
-    const noted = JSON.parse(String(read([POLL])?.withNote(text)));
+    const noted = JSON.parse(String(read([POLL])?.notes.write({ kept: [], transient: 'a "note"' })));
     expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
   });
 
@@ -86,7 +86,11 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     const items = fc.array(fc.anything({ key: keys, values: [words], maxDepth: 3 }));
     const [field = ''] = Object.keys(historyOf(api, []));
     fc.assert(
-      fc.property(items, (list) => void readTurn(toBody({ [field]: list }), DIALECTS[api])?.withNote('x')),
+      fc.property(
+        items,
+        (list) =>
+          void readTurn(toBody({ [field]: list }), DIALECTS[api])?.notes.write({ kept: [], transient: 'x' }),
+      ),
     );
   });
 });
@@ -164,14 +168,14 @@ it.each([
   const messages = [{ role: 'user', content: 'Go.' }, answer, { role: 'user', content: 'On.' }];
   expect(
     readTurn(toBody({ messages, ...more }), anthropic)
-      ?.withNote('NOTE')
+      ?.notes.write({ kept: [], transient: 'NOTE' })
       .includes('NOTE'),
   ).toBe(isNoted);
 });
 
 it('a result that is neither text nor a list is not replaced by a note', () => {
   const body = toBody({ messages: [{ role: 'assistant' }, { role: 'tool', content: { rows: 0 } }] });
-  expect(readTurn(body, chat)?.withNote('x')).toBe(body);
+  expect(readTurn(body, chat)?.notes.write({ kept: [], transient: 'x' })).toBe(body);
 });
 
 it('a result whose call the provider keeps is not judged', () => {

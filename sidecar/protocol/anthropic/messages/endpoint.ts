@@ -26,13 +26,15 @@ export const turns: TurnDialect = {
       : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
-  // The signature of thinking covers the earlier messages, and later requests would lack the note. A provider tool that
-  // waits for results accepts nothing else.
-  barsNote: ({ thinking, messages }) =>
+  // A provider tool that waits for results accepts nothing else.
+  barsNote: ({ messages }) => {
+    const blocks = blocksOf(messages);
+    const answered = new Set(blocks.flatMap((block) => block.tool_use_id ?? []));
+    return blocks.some(({ type, id }) => type === 'server_tool_use' && !answered.has(textOf(id)));
+  },
+  signsHistory: ({ thinking, messages }) =>
     (mapOf(thinking).type ?? 'disabled') !== 'disabled' ||
-    mapsOf(messages).some(({ content }) =>
-      mapsOf(content).some(({ type }) => type === 'server_tool_use' || textOf(type).endsWith('thinking')),
-    ),
+    blocksOf(messages).some(({ type }) => textOf(type).endsWith('thinking')),
 };
 
 /** A `fallback` block has a `trigger`. */
@@ -79,6 +81,10 @@ export const messages: Endpoint = { ...jsonParsers(parseInSteps), createUsageRea
 
 function toCall({ id, name, input }: JsonObject): ConversationPiece {
   return { kind: 'call', id: textOf(id), tool: textOf(name), args: input };
+}
+
+function blocksOf(messages: unknown): JsonObject[] {
+  return mapsOf(messages).flatMap(({ content }) => mapsOf(content));
 }
 
 function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {

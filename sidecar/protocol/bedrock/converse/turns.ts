@@ -18,8 +18,7 @@ export const turns: TurnDialect = {
     toItem: (text, last) =>
       last.role === 'user' ? { ...last, content: [...listOf(last.content), { text }] } : undefined,
   },
-  // The signature of reasoning covers the earlier messages, and later requests would lack the note.
-  barsNote: ({ messages, additionalModelRequestFields: more }) =>
+  signsHistory: ({ messages, additionalModelRequestFields: more }) =>
     /"(?:thinking|reasoning_config)":(?!\{"type":"disabled")/.test(JSON.stringify(more ?? {})) ||
     mapsOf(messages).some(({ content }) => mapsOf(content).some((block) => isMap(block.reasoningContent))),
 };

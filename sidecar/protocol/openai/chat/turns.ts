@@ -1,6 +1,6 @@
 // The `TurnDialect` of chat completions: how to read their history.
 
-import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
+import { type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
@@ -15,7 +15,14 @@ export const turns: TurnDialect = {
   // Some compatible servers reject a user message that follows a tool message or another user message.
   note: {
     kind: 'joined',
-    toItem: (text, { content, ...last }) => {
+    toItem: (text, { content, ...last }, isKept) => {
+      const part = mapOf(listOf(content).at(-1));
+      // Some clients turn a string into a text part while it has a cache marker. Both must give the same prompt.
+      if (isKept && part.type === 'text')
+        return {
+          ...last,
+          content: listOf(content).with(-1, { ...part, text: `${textOf(part.text)}\n\n${text}` }),
+        };
       if (Array.isArray(content)) return { ...last, content: [...content, { type: 'text', text }] };
       const before = content ?? '';
       return typeof before === 'string' ? { ...last, content: `${before}\n\n${text}` } : undefined;

@@ -14,8 +14,7 @@ export const turns: TurnDialect = {
     ];
   },
   note: { kind: 'added', toItem: (text) => ({ role: 'user', content: [{ type: 'text', text }] }) },
-  // The signature of reasoning may cover the earlier messages, and later requests would lack the note.
-  barsNote: ({ prompt }) =>
+  signsHistory: ({ prompt }) =>
     mapsOf(prompt).some(({ content }) => mapsOf(content).some(({ type }) => type === 'reasoning')),
 };
 

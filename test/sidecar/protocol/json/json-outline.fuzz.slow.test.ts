@@ -73,7 +73,7 @@ describe('in steps of any size', () => {
           ];
           const [sliced, expected] = turns.map((turn) => ({
             ...turn,
-            withNote: String(turn?.withNote('note')),
+            notes: String(turn?.notes.write({ kept: [], transient: 'note' })),
           }));
           expect(sliced).toEqual(expected);
         }

@@ -107,7 +107,7 @@ function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: Kn
     facts: { ...facts, body: facts.body === body },
     values: scan.values,
     cap: output?.toSplices(7),
-    turn: { ...turn, withNote: String(turn?.withNote('note')) },
+    turn: { ...turn, notes: String(turn?.notes.write({ kept: [], transient: 'note' })) },
     openClaw: readOpenClawCall('node', facts),
     texts: ['flyball', '},{"role"', '"}],"', 'web_search'].map((each) => hasText(body, each)),
     offers,

@@ -1,0 +1,105 @@
+// When a model is told that its budget is nearly spent, and how much a call may reserve until then.
+//
+// Invariant under `reserve: Strict`: a call before the note takes at most half of what is left. Its response becomes
+// input of the next call, so the other half pays for that call, unless its tool results are unusually large.
+
+import { LEARNED, TYPICAL } from '../call/cost.ts';
+import type { Chain } from '../chain/chain.ts';
+import { type CappedCall, largestCap, lowerOutput } from '../decide/output-cap.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { Balance } from '../view/standing.ts';
+
+/** A last response is not cut off below this length. */
+const MIN_LAST_TOKENS = 1_024;
+
+/** A budget with `tellModelAtPercent`, at its position in a call's chain. */
+export type WatchedBudget = {
+  readonly rule: LimitRule;
+  readonly chain: Chain;
+  readonly at: number;
+  /** Before the call. Undefined while only the budget's owner knows it. */
+  readonly balance: Balance | undefined;
+};
+
+/** What a model was told: the id of a budget's rule, and the units that were left. */
+export type ToldBudget = { readonly id: string; readonly left: number };
+
+/**
+ * - told: the request has the note.
+ * - resumed: the request has a note that withdraws the earlier one.
+ * - shadow: the budget is in mode Shadow.
+ * - no-history: the request has no earlier response followed by a user message or a tool result.
+ * - not-accepted: the provider would reject the request with a note.
+ * - no-room: a budget denied the call before the model was told.
+ */
+export type NoteOutcome = 'told' | 'resumed' | 'shadow' | 'no-history' | 'not-accepted' | 'no-room';
+
+/** What became of a call's note, for the decision log. */
+export type BudgetNote = {
+  readonly outcome: NoteOutcome;
+  /** The policy as `namespace/name`, and the name of the budget in it. Both are '' if it no longer applies. */
+  readonly policy: string;
+  readonly limit: string;
+  /** The provider signs the model's reasoning together with the note, so later requests are invalid without it. */
+  readonly isSigned: boolean;
+};
+
+/** Whether the budget has reached its threshold, or the next call might leave no room for a last response. */
+export function isNearEnd(budget: WatchedBudget, call: CappedCall): boolean {
+  const { rule, balance } = budget;
+  if (balance === undefined) return false;
+  const { left, capacity } = balance;
+  if (100 * (capacity - left) >= capacity * (rule.tellModelAtPercent ?? 100)) return true;
+  const { cost } = lowerOutput(call, call.output?.least ?? 0);
+  return chargeOf(budget, cost) > allowanceOf(budget, call, left);
+}
+
+/**
+ * Whether a note still describes the budget. It does not after a top-up or in a new period. The margin of one call
+ * ignores refunds.
+ */
+export function isStillTrue(told: ToldBudget, budget: WatchedBudget, call: CappedCall): boolean {
+  const { rule, balance } = budget;
+  return (
+    rule.id === told.id && (balance?.left ?? 0) <= told.left + (call.cost[LEARNED + rule.unitIndex] ?? 0)
+  );
+}
+
+/** The call with an output cap that keeps room for a last response. Only a strict budget lowers a cap. */
+export function keepRoom<T extends CappedCall>(call: T, budget: WatchedBudget): T {
+  const { chain, at, balance } = budget;
+  if (balance === undefined || !chain.capped.includes(at) || isNearEnd(budget, call)) return call;
+  const allowance = allowanceOf(budget, call, balance.left);
+  return largestCap(call, call.output?.least ?? 0, (cost) => chargeOf(budget, cost) <= allowance);
+}
+
+/**
+ * The call that carries the note, with an output cap that fits what is left. A strict budget would deny it if it had no
+ * room for the agent's usual responses. `leastTokens` is the smallest cap that the provider accepts.
+ */
+export function fitLastResponse<T extends CappedCall>(
+  call: T,
+  budget: WatchedBudget,
+  leastTokens: number,
+): T {
+  const { chain, at, balance } = budget;
+  if (balance === undefined || !chain.capped.includes(at)) return call;
+  return largestCap(
+    call,
+    Math.max(leastTokens, MIN_LAST_TOKENS),
+    (cost) => chargeOf(budget, cost) <= balance.left,
+  );
+}
+
+/**
+ * The most that a call before the note may reserve. A model then needs one call to save its work, and one to reply. The
+ * third typical call is a margin, because each call is longer than the one before.
+ */
+function allowanceOf({ rule }: WatchedBudget, { cost }: CappedCall, left: number): number {
+  const typical = cost[TYPICAL + rule.unitIndex] ?? 0;
+  return rule.reserve === 'Strict' ? (left - typical) / 2 : left - 3 * typical;
+}
+
+function chargeOf({ chain, at }: WatchedBudget, cost: CappedCall['cost']): number {
+  return cost[chain.chargeAt[at] ?? 0] ?? 0;
+}

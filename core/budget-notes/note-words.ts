@@ -1,0 +1,17 @@
+// The notes for the model. They name no policy, because they are sent to the provider.
+
+import { toWords } from '../denial/amount.ts';
+import { UNIT_LABELS } from '../denial/unit-label.ts';
+import type { LimitRule } from '../policy/plan.ts';
+
+/** Withdraws the note of {@link toEndNote}, which stays in the conversation. */
+export const RESUME_NOTE = 'The earlier note about the budget no longer applies. You can continue your work.';
+
+/** Tells the model that `left` units remain. */
+export function toEndNote({ unit }: Pick<LimitRule, 'unit'>, left: number): string {
+  const amount = `${toWords(unit, left)} ${UNIT_LABELS[unit].words}`;
+  return (
+    `The budget for this work is nearly spent: ${amount} left, including this response. ` +
+    'Finish or save your work now, and say what remains to be done. Start nothing new.'
+  );
+}

@@ -1,0 +1,51 @@
+// The budget notes that models have received, so that later requests of their conversations can repeat them. A record
+// has digests and the sidecar's own text, and nothing of a prompt.
+
+import type { ToldBudget } from '../../../core/budget-notes/budget-note.ts';
+import { isMap, listOf } from '../../protocol/json/json.ts';
+import { endsTurn, type NotePlace, placeAt } from '../../protocol/turns/note-places.ts';
+import type { NoteWriter } from '../../protocol/turns/note-writer.ts';
+import type { RecordStore } from '../model-tools/record-store.ts';
+
+export type KeptNote = NotePlace & {
+  readonly text: string;
+  /** Absent from a note that withdraws an earlier one. */
+  readonly told?: ToldBudget;
+  /** The note belongs only to histories whose turn ends at its place. Another branch has passed there without it. */
+  readonly needsTurnEnd?: boolean;
+};
+
+/** The most notes for all conversations of an agent that start with the same message. The newest are kept. */
+const MAX_NOTES = 256;
+
+/** The notes under this key that belong to the history, in its order. */
+export function findNotes(store: RecordStore, key: string, history: NoteWriter): KeptNote[] {
+  const all = readNotes(store, key);
+  const positions = new Set(all.map(({ at }) => at));
+  const digests = new Set([...positions].map((at) => placeAt(history, at)?.digest));
+  return all
+    .filter(({ at, digest, needsTurnEnd }) => digests.has(digest) && (!needsTurnEnd || endsTurn(history, at)))
+    .sort((a, b) => a.at - b.at);
+}
+
+/** The notes of all conversations with this key, oldest first. */
+function readNotes(store: RecordStore, key: string): KeptNote[] {
+  return listOf(store.get(key)).filter(isKeptNote);
+}
+
+/** Removes `old` and adds `note`. Either may be undefined. */
+export function replaceNote(store: RecordStore, key: string, old?: KeptNote, note?: KeptNote): void {
+  // Another process may have added a note under the same key.
+  store.reload(key);
+  const others = readNotes(store, key).filter(
+    ({ digest }) => digest !== old?.digest && digest !== note?.digest,
+  );
+  store.set(key, others.concat(note ?? []).slice(-MAX_NOTES));
+}
+
+function isKeptNote(value: unknown): value is KeptNote {
+  if (!isMap(value)) return false;
+  const { at, digest, text, told } = value;
+  const hasTold = told === undefined || (isMap(told) && typeof told.left === 'number');
+  return Number.isInteger(at) && typeof digest === 'string' && typeof text === 'string' && hasTold;
+}
