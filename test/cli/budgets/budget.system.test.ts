@@ -55,9 +55,7 @@ it('a running process gives more only for its code, and the extra is there when 
   );
   const [usage, history] = await Promise.all([type(`usage ${state}`), type('budget history')]);
   expect(usage.out).toMatch(/used +of +extra.*\n.*\ntest\/all +a +2 +1 +1 +Requests/);
-  expect(history.out).toMatch(
-    /add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/,
-  );
+  expect(history.out).toMatch(/add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/);
 });
 
 it('the command of a run cannot give itself more under another name for the state folder', async () => {

@@ -85,9 +85,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
     () => type('budget history'),
     (out) => out !== '',
   );
-  expect(history).toMatch(
-    new RegExp(`write-off +test/all +${toUsd(share)} USD .* default/lost is lost`),
-  );
+  expect(history).toMatch(new RegExp(`write-off +test/all +${toUsd(share)} USD .* default/lost is lost`));
   const command = /no call has spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(
     `"command":"${command}","limit":"default/test/all","name":"default/lost","reason":"sidecar-lost","value":${share}`,

@@ -79,9 +79,7 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect([await serving.ask('coder'), await serving.ask('coder'), await serving.ask()]).toEqual([
     200, 429, 200,
   ]);
-  expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([
-    expect.stringMatching(/ 4$/),
-  ]);
+  expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([expect.stringMatching(/ 4$/)]);
 });
 
 it('without it, serve, run and usage each say that the usage is separate', async () => {

@@ -48,10 +48,7 @@ describe('the page of top', () => {
 
   it.each([
     [{}, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
-    [
-      { verifiedUser: 'ann' },
-      ['p/calls', 'Requests/90s', 'user=ann (verified: ann)', '60 %', '4', '54 s'],
-    ],
+    [{ verifiedUser: 'ann' }, ['p/calls', 'Requests/90s', 'user=ann (verified: ann)', '60 %', '4', '54 s']],
     [{ mode: 'Shadow' }, ['p/calls (Shadow)', 'Requests/90s', 'user=ann', '60 %', '4', '54 s']],
     [{ windowSeconds: 120, key: {} }, ['p/calls', 'Requests/2m', '-', '60 %', '4', '54 s']],
     [{ windowSeconds: 0, resetSeconds: 0 }, ['p/calls', 'Requests', 'user=ann', '60 %', '4', '-']],
