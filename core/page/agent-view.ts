@@ -4,16 +4,16 @@ import { UNKNOWN } from '../call/call.ts';
 import { toCachedShare } from '../history/cache-usage.ts';
 import { sumAmounts } from '../history/hour-sum.ts';
 import type { HistoryRow } from '../history/usage-history.ts';
-import { hasWildcard } from '../policy/value/glob.ts';
+import { hasWildcard, matchesAny } from '../policy/value/glob.ts';
 import { toActionRows } from './activity.ts';
 import { toBlocked } from './blocked.ts';
 import { type BlockCause, findCauses, type NamedAgent } from './causes.ts';
-import type { AgentReply, AgentState, PartRow } from './page-api.ts';
+import { toDecisionRow } from './denied-calls.ts';
+import type { AgentReply, AgentState, LimitRow, PartRow } from './page-api.ts';
 import type { ActionHistory } from './page-source.ts';
 import type { Scene } from './scene.ts';
-import { toDecisionSentence } from './sentences.ts';
 import { type Tally, toSpendRow } from './spend-table.ts';
-import { reaches, toNameKey, toTime } from './viewer-context.ts';
+import { reaches, toNameKey } from './viewer-context.ts';
 
 const MAX_LINES = 50;
 const MAX_PARTS = 20;
@@ -40,18 +40,12 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
     blocked,
     sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '',
     mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
-    limits: scene.limitsOf(namespace, name).slice(0, MAX_LINES),
+    limits: [...new Set([...scene.limitsOf(namespace, name), ...findSharedLimits(tally, scene)])].slice(0, MAX_LINES),
     cache: { share: toCachedShare(total), lost: total.cacheLostMicros },
     models: toParts(parts, 'model'),
     tools: toParts(parts, 'tool'),
     sessions: toParts(parts, 'session'),
-    decisions: decisions.slice(0, MAX_LINES).map((each) => ({
-      id: each.id,
-      at: toTime(each.atMs),
-      outcome: each.outcome,
-      call: each.subject,
-      why: toDecisionSentence(each),
-    })),
+    decisions: decisions.slice(0, MAX_LINES).map(toDecisionRow),
     acts: toActionRows(past, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
 }
@@ -73,12 +67,29 @@ function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state,
   return own.find((each) => each.state === cause.state) ?? cause;
 }
 
+/**
+ * The limits that count the agent's calls together with those of others, and unused limits that will count them. Most
+ * used first. Whether a policy with selectors applies is known only to the agent's sidecars.
+ */
+function findSharedLimits({ namespace, name }: NamedAgent, { limits, state, agents }: Scene): LimitRow[] {
+  const { pod, policiesWithSelectors } = state;
+  // The history of one machine also has the agents of other processes, which have their own policies.
+  if (pod !== undefined && !agents.has(toNameKey(namespace, name))) return [];
+  const own: Readonly<Record<string, string | undefined>> = { tenant: namespace, pod };
+  return limits.all
+    .filter((each) => (each.namespace ?? namespace) === namespace && matchesAny(each.view.match.agents, name))
+    .map(({ row }) => row)
+    .filter(({ policy }) => policiesWithSelectors?.has(policy) !== true)
+    .filter(({ key }) => Object.entries(key).every(([part, value]) => own[part] === value));
+}
+
 function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
   return parts[by]
     .map((row) => ({
       name: row[by] ?? UNKNOWN,
       today: row.spendMicros,
       calls: row.calls + (by === 'tool' ? row.askedTools : 0),
+      denied: row.denied,
       guessed: row.guessedMicros || undefined,
       cached: toCachedShare(row),
     }))

@@ -182,8 +182,29 @@ export type ActionRow = {
   readonly way: string;
 };
 
-/** `GET activity?after=`: the newest first. */
-export type ActivityReply = { readonly acts: readonly ActionRow[]; readonly after: string | null };
+/** A call that was denied or held. `id` is for `flyball explain`, and `call` is its model or tool. */
+export type DecisionRow = {
+  readonly id: string;
+  readonly at: string;
+  readonly outcome: 'deny' | 'hold';
+  readonly call: string;
+  readonly why: string;
+};
+
+/** The last of `count` calls of one agent and model or tool that were denied for one cause. */
+export type DenialRow = DecisionRow & {
+  readonly agent: { readonly name: string; readonly namespace: string };
+  readonly count: number;
+};
+
+/** `GET activity?after=`: the newest first. `after` pages through `acts`. */
+export type ActivityReply = {
+  readonly acts: readonly ActionRow[];
+  readonly after: string | null;
+  /** At most 20 rows, from the last 50 denied or held calls of each agent. */
+  readonly denials: readonly DenialRow[];
+  readonly denialsNotListed: number;
+};
 
 /** `GET limits?after=`: the fullest first. `behind`: sidecars that are not at that revision. */
 export type LimitsReply = {
@@ -198,6 +219,7 @@ export type PartRow = {
   readonly name: string;
   readonly today: number;
   readonly calls: number;
+  readonly denied: number;
   /** The part of `today` whose price is a guess. Absent if there is none. */
   readonly guessed?: number | undefined;
   /** The share of cached input, as `toCachedShare` words it. */
@@ -209,6 +231,7 @@ export type AgentReply = SpendRow & {
   readonly sentence: string;
   readonly blocked: Blocked | null;
   readonly mayStop: boolean;
+  /** Its own limits, then those that it shares with other agents. */
   readonly limits: readonly LimitRow[];
   /** Today's share of cached input, and the part of `today` that repeated cache misses caused. */
   readonly cache: { readonly share: string; readonly lost: number };
@@ -216,13 +239,7 @@ export type AgentReply = SpendRow & {
   readonly tools: readonly PartRow[];
   readonly sessions: readonly PartRow[];
   /** The last 50 that were denied or held. */
-  readonly decisions: readonly {
-    readonly id: string;
-    readonly at: string;
-    readonly outcome: 'deny' | 'hold';
-    readonly call: string;
-    readonly why: string;
-  }[];
+  readonly decisions: readonly DecisionRow[];
   readonly acts: readonly ActionRow[];
 };
 

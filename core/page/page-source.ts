@@ -28,6 +28,10 @@ export type PageState = PageLimits & {
   readonly revision: number;
   /** The custom key parts of the active policies. */
   readonly policies?: readonly Pick<Policy, 'namespace' | 'customParts'>[];
+  /** The labels of the active policies that apply only to some pods or namespaces; absent for a standalone sidecar. */
+  readonly policiesWithSelectors?: ReadonlySet<string>;
+  /** The pod name of a standalone sidecar, which all its agents share. */
+  readonly pod?: string;
   readonly sidecars: SidecarCounts;
   /** The counts by namespace; absent for a standalone sidecar. */
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;

@@ -53,6 +53,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
       ...limits,
       revision,
       policies: parts.policies(),
+      policiesWithSelectors: new Set(parts.policies().filter(hasSelectors).map(policyLabel)),
       agents,
       ...countSidecars(sidecars, revision, board),
       stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
@@ -146,7 +147,7 @@ function toPolicyStops(
 }
 
 function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?: string; agent?: string }[] {
-  if (policy.selector.length + policy.namespaceSelector.length === 0)
+  if (!hasSelectors(policy))
     return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
   const label = policyLabel(policy);
   return agents
@@ -156,6 +157,10 @@ function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?
       ),
     )
     .map(({ namespace, agent }) => ({ namespace, agent }));
+}
+
+function hasSelectors({ selector, namespaceSelector }: Policy): boolean {
+  return selector.length + namespaceSelector.length > 0;
 }
 
 function covers(glob: string | undefined, name: string | undefined): boolean {

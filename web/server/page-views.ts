@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { toActionRows } from '../../core/page/activity.ts';
 import { toAgentView } from '../../core/page/agent-view.ts';
 import { type Days, daysAt } from '../../core/page/days.ts';
+import { toDeniedCalls } from '../../core/page/denied-calls.ts';
 import { forecastRest } from '../../core/page/forecast.ts';
 import { toOverview } from '../../core/page/overview.ts';
 import type {
@@ -131,8 +132,9 @@ export class PageViews {
   }
 
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
-    const { rows, total } = toActionRows(await this.#earlierActions(), context, { offset, count: PAGE_ROWS });
-    return { acts: rows, after: toAfter(offset, total) };
+    const [past, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
+    const { rows, total } = toActionRows(past, context, { offset, count: PAGE_ROWS });
+    return { acts: rows, after: toAfter(offset, total), ...toDeniedCalls(agents.values()) };
   }
 
   #earlierActions(): Promise<ActionHistory> {

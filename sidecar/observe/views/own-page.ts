@@ -20,7 +20,7 @@ import type { PolicyEdits } from './policy-edits.ts';
 export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
-  readonly parts: Pick<HostProgram, 'log' | 'confirmation'>;
+  readonly parts: Pick<HostProgram, 'log' | 'confirmation' | 'workload'>;
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
@@ -76,6 +76,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
         ...limits.read(),
         revision: governor.active.policies.revision,
         policies: [{ namespace: undefined, customParts: governor.active.policies.custom?.parts ?? [] }],
+        pod: page.parts.workload.pod,
         sidecars: { connected: 1, silent: 0, behind: 0 },
         stops: [...active, ...ofOthers],
         agents: page.activity(),

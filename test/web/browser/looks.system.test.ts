@@ -57,6 +57,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
 
     await page.locator('.blocked').getByRole('link', { name: 'code-review' }).click();
     await shows(page.getByRole('dialog'), 'Denied and held calls');
+    await shows(page.getByRole('dialog'), /monthly-spend for everybody .* of \$3,500\.00 this month/);
     await picture(page, 'page-agent');
     await expectFlawless(page);
     await page.getByRole('button', { name: 'Stop…' }).click();
@@ -68,7 +69,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
 
     for (const [view, text] of [
       ['Limits', 'Revision 14'],
-      ['Activity', 'stopped code-review'],
+      ['Activity', /Denied calls .* code-review It did not fit .* 3 times lately .* stopped code-review/],
     ] as const) {
       await page.getByRole('link', { name: view, exact: true }).click();
       await shows(page.locator('.list'), text);

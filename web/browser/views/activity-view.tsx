@@ -1,13 +1,14 @@
-// Who did what, the newest first.
+// Denied calls, and who did what; the newest first.
 
-import type { ActionRow, ActivityReply } from '../../../core/page/page-api.ts';
+import type { ActionRow, ActivityReply, DenialRow } from '../../../core/page/page-api.ts';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
-import { Name } from '../parts/link.tsx';
+import { AgentLink, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { type Column, Table } from '../parts/table.tsx';
+import { whole } from '../words/amounts.ts';
 import { clockTime } from '../words/times.ts';
 
 const WAYS: Readonly<Record<string, string>> = { page: 'this page', command: 'command line' };
@@ -25,6 +26,26 @@ const COLUMNS: readonly Column<ActionRow>[] = [
   ['How', wayOf, 'mid quiet'],
 ];
 
+const DENIALS: readonly Column<DenialRow>[] = [
+  ['When', ({ at }) => clockTime(at, nowMs.peek()), 'time'],
+  ['Agent', ({ agent }) => <AgentLink agent={agent} />, 'mid'],
+  [
+    'Why',
+    ({ agent, why, call, count, id }) => (
+      <>
+        <span class="phone">
+          <AgentLink agent={agent} />
+        </span>
+        {why}
+        <span class="below">
+          <bdi>{call}</bdi> · {count > 1 && `${whole(count)} times lately · `}
+          <code class="id">{id}</code>
+        </span>
+      </>
+    ),
+  ],
+];
+
 export function ActivityView() {
   const { value, problem, pages } = usePages<ActivityReply>('activity', {
     namespace: address.value.namespace,
@@ -33,12 +54,26 @@ export function ActivityView() {
   return (
     <section class="list">
       <h1 tabIndex={-1}>
-        Activity. <span>Who allowed, denied, stopped and changed what.</span>
+        Activity. <span>Denied calls, and who allowed, stopped and changed what.</span>
       </h1>
       <Note text={value ? '' : problem} />
-      {value && actions.length === 0 && <p class="nothing">Nobody has done any of that yet.</p>}
+      {value && pages.skipped === 0 && <DeniedCalls activity={value} />}
+      {value && <h2>Who did what</h2>}
+      {value && actions.length === 0 && <p class="nothing">Nobody has allowed, stopped or changed anything yet.</p>}
       {actions.length > 0 && <Table rows={actions} columns={COLUMNS} />}
       <Pager pages={pages} rows={actions.length} />
     </section>
+  );
+}
+
+function DeniedCalls({ activity: { denials, denialsNotListed } }: { readonly activity: ActivityReply }) {
+  return (
+    <div class="denials">
+      <h2>Denied calls</h2>
+      {denials.length === 0 ? <p class="nothing">None of late.</p> : <Table rows={denials} columns={DENIALS} />}
+      {denialsNotListed > 0 && (
+        <p class="foot">{whole(denialsNotListed)} older rows are not listed. The view of an agent has its own.</p>
+      )}
+    </div>
   );
 }

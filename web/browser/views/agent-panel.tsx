@@ -1,6 +1,6 @@
 // The panel of one agent: its state, limits, usage, denied calls, and the actions about it.
 
-import type { ActionRow, AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
+import type { ActionRow, AgentReply, DecisionRow, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, StopButton } from '../actions/buttons.tsx';
 import { Message } from '../actions/message.tsx';
 import { go } from '../data/address.ts';
@@ -13,23 +13,39 @@ import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { counted, whole } from '../words/amounts.ts';
-import { blockedWords, STATE_WORDS } from '../words/limits.ts';
+import { blockedWords, endWords, keyWords, STATE_WORDS } from '../words/limits.ts';
 import { clockTime, monthOf } from '../words/times.ts';
 import { groundOf, WHEN, wayOf } from './activity-view.tsx';
 
-type Decision = AgentReply['decisions'][number];
-
 const LIMITS: readonly Column<LimitRow>[] = [
-  ['Limit', (limit) => <LimitName limit={limit} />],
-  ['Used', (limit) => <LimitUse limit={limit} />],
+  [
+    'Limit',
+    (limit) => (
+      <>
+        <LimitName limit={limit} />
+        <span class="below">
+          for <bdi>{keyWords(limit)}</bdi>
+        </span>
+      </>
+    ),
+  ],
+  [
+    'Used',
+    (limit) => (
+      <>
+        <LimitUse limit={limit} />
+        <span class="below">{endWords(limit, nowMs.peek())}</span>
+      </>
+    ),
+  ],
 ];
 const PARTS: readonly Column<PartRow>[] = [
   ['Name', ({ name }) => <Name text={name} />],
-  ['Calls', ({ calls }) => counted(calls, 'call'), 'num quiet narrow'],
+  ['Calls', callWords, 'num quiet narrow'],
   ['Cached input', ({ cached }) => cached && `cached: ${cached}`, 'num quiet narrow'],
   ['Spent', ({ today, guessed }) => <Usd micros={today} guessed={guessed} />, 'num narrow'],
 ];
-const DECISIONS: readonly Column<Decision>[] = [
+const DECISIONS: readonly Column<DecisionRow>[] = [
   ['At', ({ at }) => clockTime(at, nowMs.peek(), 'second'), 'time'],
   [
     'Call, why, and the id of the decision',
@@ -56,6 +72,12 @@ const ACTS: readonly Column<ActionRow>[] = [
   ],
 ];
 
+/** `3 calls`, `3 calls, 1 denied`, `1 denied`. */
+function callWords({ calls, denied }: PartRow): string {
+  if (denied === 0) return counted(calls, 'call');
+  return `${calls === 0 ? '' : `${counted(calls, 'call')}, `}${whole(denied)} denied`;
+}
+
 export function AgentPanel({ name, namespace }: AgentRef) {
   const { value, problem } = usePolled<AgentReply>(
     `agents/${encodeURIComponent(name)}`,
@@ -73,7 +95,7 @@ export function AgentPanel({ name, namespace }: AgentRef) {
 }
 
 function AgentStatus({ agent }: { readonly agent: AgentReply }) {
-  const { name, blocked, state } = agent;
+  const { blocked, state } = agent;
   const budget = blocked === null ? agent.limits.find(({ mayAdd }) => mayAdd) : undefined;
   return (
     <>
@@ -88,7 +110,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
       <div class="buttons">
         {blocked && <BlockedButtons key={blocked.state + blocked.id} blocked={blocked} />}
         {agent.mayStop && state !== 'stopped' && <StopButton agent={agent} />}
-        {budget && <MoreButton who={name} limit={budget} />}
+        {budget && <MoreButton who={budget.key.agent ?? keyWords(budget)} limit={budget} />}
       </div>
       <dl class="facts">
         <Fact name="Today">
@@ -114,7 +136,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
 function Lists({ agent }: { readonly agent: AgentReply }) {
   return (
     <>
-      <List title="Limits" rows={agent.limits} columns={LIMITS} none="No limit counts its calls." />
+      <List title="Limits" rows={agent.limits} columns={LIMITS} none="None is known. Limits for each user, session, model or tool are under Limits." />
       <List title="Models today" rows={agent.models} columns={PARTS} />
       <List title="Tools today" rows={agent.tools} columns={PARTS} />
       <List title="Sessions today" rows={agent.sessions} columns={PARTS} />

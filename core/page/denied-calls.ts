@@ -1,0 +1,29 @@
+// The denied calls of the Activity view. Repeats are one row, so that a flood of them hides no other denial.
+
+import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
+import type { ActivityReply, DecisionRow } from './page-api.ts';
+import { toDecisionSentence } from './sentences.ts';
+import { toTime } from './viewer-context.ts';
+
+const MAX_ROWS = 20;
+
+export function toDecisionRow(decision: LimitedDecision): DecisionRow {
+  const { id, atMs, outcome, subject } = decision;
+  return { id, at: toTime(atMs), outcome, call: subject, why: toDecisionSentence(decision) };
+}
+
+/** Pass only the visible agents. */
+export function toDeniedCalls(agents: Iterable<AgentActivity>): Pick<ActivityReply, 'denials' | 'denialsNotListed'> {
+  const groups = [...agents].flatMap(({ agent: name, namespace, decisions }) => {
+    const denied = decisions.filter(({ outcome }) => outcome === 'deny');
+    const repeats = Map.groupBy(denied, (each) => [each.subject, each.reason, each.policy, each.limit].join('\n'));
+    return [...repeats.values()].flatMap(([last, ...earlier]) =>
+      last === undefined ? [] : [{ agent: { name, namespace }, last, count: 1 + earlier.length }],
+    );
+  });
+  const listed = groups.sort((a, b) => b.last.atMs - a.last.atMs).slice(0, MAX_ROWS);
+  return {
+    denials: listed.map(({ last, ...group }) => ({ ...toDecisionRow(last), ...group })),
+    denialsNotListed: groups.length - listed.length,
+  };
+}

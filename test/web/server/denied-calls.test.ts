@@ -1,0 +1,63 @@
+// Denied calls in Activity, and what the view of one agent says of its tools and limits.
+
+import { expect, it } from 'vitest';
+import type { ActivityReply, AgentReply } from '../../../core/page/page-api.ts';
+import { agentOf, budgetOf, denialOf, NOW } from '../../core/page/samples.ts';
+import { startPage, sumOf } from './page-world.ts';
+
+it('Activity lists the denied calls that the viewer may see, newest first, and counts repeats', async () => {
+  const wipe = { subject: 'wipe', reason: 'TOOL_RESTRICTED', violation: undefined, limit: '', detail: 'No.' } as const;
+  const decisions = [
+    denialOf({ id: 'held', atMs: NOW, outcome: 'hold' }),
+    denialOf({ id: 'third', atMs: NOW - 1 }),
+    denialOf({ id: 'tool', atMs: NOW - 3, ...wipe }),
+    denialOf({ id: 'first', atMs: NOW - 4 }),
+  ];
+  const other = agentOf('y', { namespace: 'b', decisions: [denialOf({ id: 'other', atMs: NOW - 2 })] });
+  const { as } = await startPage({ agents: [agentOf('x', { decisions }), other] });
+  expect((await as('root').send<ActivityReply>('activity')).denials).toMatchObject([
+    { id: 'third', agent: { name: 'x' }, call: 'gpt-5', count: 2, why: expect.stringContaining('$25.00') },
+    { id: 'other', agent: { name: 'y', namespace: 'b' }, count: 1 },
+    { id: 'tool', call: 'wipe', count: 1, why: 'No.' },
+  ]);
+  const { denials } = await as('ann').send<ActivityReply>('activity');
+  expect(denials.map(({ id }) => id)).toEqual(['third', 'tool']);
+});
+
+it('Activity says how many rows of denied calls it leaves out', async () => {
+  const agents = Array.from({ length: 25 }, (_, at) => agentOf(`${at}`, { decisions: [denialOf()] }));
+  const { root } = await startPage({ agents });
+  const { denials, denialsNotListed } = await root.send<ActivityReply>('activity');
+  expect([denials.length, denialsNotListed]).toEqual([20, 5]);
+});
+
+it('a denied tool has the number of its denials', async () => {
+  const { root } = await startPage({}, [sumOf('x', 0, NOW, { tool: 'wipe', calls: 0, denied: 3 })]);
+  expect((await root.send<AgentReply>('agents/x')).tools).toMatchObject([{ name: 'wipe', calls: 0, denied: 3 }]);
+});
+
+it("an agent's view has its own limits, then those that it shares, and none that may not count it", async () => {
+  const shared = (limit: string, given = {}) => budgetOf('', '1.00', { limit, key: {}, ...given });
+  const { as } = await startPage({
+    agents: [agentOf('x'), agentOf('y')],
+    pod: 'here',
+    policiesWithSelectors: new Set(['a/some']),
+    limits: [
+      budgetOf('x', '20.00', { limit: 'own' }),
+      shared('month', { period: 'Month' }),
+      shared('company', { policy: '/company' }),
+      shared('this run', { key: { pod: 'here' } }),
+      shared('unused', { per: ['agent'], remaining: '25.00' }),
+      budgetOf('y', '1.00', { limit: 'of another agent' }),
+      shared('of another run', { key: { pod: 'there' } }),
+      shared('of another namespace', { policy: 'b/team' }),
+      shared('of another tenant', { policy: '/company', key: { tenant: 'b' } }),
+      shared('for other names', { match: { agents: ['y*'] } }),
+      shared('for some pods', { policy: 'a/some' }),
+    ],
+  });
+  const namesFor = async (viewer: string) =>
+    (await as(viewer).send<AgentReply>('agents/x')).limits.map(({ name }) => name);
+  expect(await namesFor('root')).toEqual(['own', 'month', 'company', 'this run', 'unused']);
+  expect(await namesFor('ann')).toEqual(['own', 'month', 'this run', 'unused']);
+});
