@@ -21,6 +21,7 @@ const COMMANDS = {
   explain: async () => (await import('./explain/explain.ts')).explain,
   doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
   top: async () => (await import('./top/top.ts')).top,
+  page: async () => (await import('./page/command.ts')).page,
   // Several commands, which are loaded for any word that has no row of its own.
   admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
   forget: async () => (await import('./control/forget.ts')).forget,

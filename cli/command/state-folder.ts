@@ -1,10 +1,30 @@
 // The default folder for state that persists across the restarts of one user's Flyball processes.
 
+import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { string } from '../../lib/runtime/setting-parsers.ts';
 
 /** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
 export const NO_STATE = 'none';
+
+/** The flag of commands that read what `run` or `serve` has saved. */
+export const SAVED_STATE = {
+  flag: '--state',
+  env: 'FLYBALL_STATE',
+  parser: string('DIR'),
+  doc: 'The state directory that run or serve was given. By default the state directory of this user.',
+} as const;
+
+/**
+ * The default folder may not exist yet, but one that the user has `given` must. `folder` is '' if there is neither.
+ * Throws a Problem (INVALID); `fix` is its advice for `none`.
+ */
+export function checkSavedFolder(folder: string, given: string | undefined, fix: string): void {
+  checkHasState(given, fix);
+  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
+  if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
+}
 
 /** For commands that read or change saved state. Throws a Problem (INVALID) if their `--state` is `none`. */
 export function checkHasState(state: string | undefined, fix: string): void {

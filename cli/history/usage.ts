@@ -1,6 +1,5 @@
 // `flyball usage`: who spent what, and how much of each budget is used. Both persist across restarts.
 
-import { existsSync } from 'node:fs';
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
@@ -18,7 +17,7 @@ import { actOnFolder } from '../budgets/machine-budgets.ts';
 import { isOfEndedRun } from '../budgets/run-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
-import { checkHasState, userStateFolder } from '../command/state-folder.ts';
+import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
 import { toDollars } from '../terminal/dollars.ts';
@@ -31,12 +30,7 @@ import { readNow, showHistory } from './show-history.ts';
 
 const TABLE = {
   ...HISTORY_FLAGS,
-  state: {
-    flag: '--state',
-    env: 'FLYBALL_STATE',
-    parser: string('DIR'),
-    doc: 'The state directory that run or serve was given. By default the state directory of this user.',
-  },
+  state: SAVED_STATE,
   url: {
     flag: '--url',
     parser: url(DEFAULT_ORIGIN),
@@ -133,7 +127,7 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
     throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');
   if (url && control) throw new Problem('INVALID', '--url does not go with --control: give one of them');
   const request = isHistory ? readHistoryFlags(settings, readNow()) : undefined;
-  if ((url ?? control) === undefined) checkFolder(folder, state);
+  if ((url ?? control) === undefined) checkSavedFolder(folder, state, 'ask the running process with --url URL, or give --state DIR');
   return request;
 }
 
@@ -188,13 +182,6 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   for (const { act: action, result } of records)
     if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(action, result.outcome)}\n`);
   return records.every(({ result }) => isDone(result));
-}
-
-/** The default folder may not exist yet. A folder that the user has `given` must exist. */
-function checkFolder(folder: string, given: string | undefined): void {
-  checkHasState(given, 'ask the running process with --url URL, or give --state DIR');
-  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
-  if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
 }
 
 /** Extra amounts have their own column, so that the real usage stays visible. */

@@ -58,10 +58,15 @@ export function servePage(
 }
 
 /** Serves the page and starts a browser. A failure is only reported, and the command still runs. */
-export async function openPage(sidecar: Sidecar, { env, err }: Terminal): Promise<void> {
+export async function openPage(sidecar: Sidecar, terminal: Terminal): Promise<void> {
   const url = await servePage(sidecar);
-  if (url instanceof Problem) return err(`flyball: ${url.message}\n`);
-  err(`flyball: the page is at ${url}\n`);
+  if (url instanceof Problem) return terminal.err(`flyball: ${url.message}\n`);
+  terminal.err(`flyball: the page is at ${url}\n`);
+  openBrowser(url, terminal);
+}
+
+/** Starts the user's browser. A failure is only reported. */
+export function openBrowser(url: string, { env, err }: Terminal): void {
   const usual = process.platform === 'darwin' ? 'open' : 'xdg-open';
   // BROWSER is a list, and its first entry is the preferred browser.
   const [program = usual, ...words] = env.BROWSER?.split(':')[0]?.match(/\S+/g) ?? [];

@@ -38,7 +38,7 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
   return {
     ...row,
     blocked,
-    sentence: blocked?.sentence ?? SENTENCES[row.state ?? 'idle'] ?? '',
+    sentence: blocked?.sentence ?? (row.state && SENTENCES[row.state]) ?? '',
     mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
     limits: [...new Set([...scene.limitsOf(namespace, name), ...findSharedLimits(tally, scene)])].slice(0, MAX_LINES),
     cache: { share: toCachedShare(total), lost: total.cacheLostMicros },
@@ -72,7 +72,9 @@ function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state,
  * used first. Whether a policy with selectors applies is known only to the agent's sidecars.
  */
 function findSharedLimits({ namespace, name }: NamedAgent, { limits, state, agents }: Scene): LimitRow[] {
-  const { pod, policiesWithSelectors } = state;
+  const { pod, policiesWithSelectors, savedNote } = state;
+  // Saved budgets do not say which calls they count.
+  if (savedNote !== undefined) return [];
   // The history of one machine also has the agents of other processes, which have their own policies.
   if (pod !== undefined && !agents.has(toNameKey(namespace, name))) return [];
   const own: Readonly<Record<string, string | undefined>> = { tenant: namespace, pod };

@@ -35,6 +35,7 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
   const mayAct = context.acts === 'all' || context.acts.size > 0;
   return {
     at: toTime(context.wallMs),
+    savedNote: scene.state.savedNote,
     sidecars: { connected: sidecars.connected, silent: sidecars.silent },
     may: { answer: mayAct, stop: mayAct },
     namespaces: spending.namespaces,

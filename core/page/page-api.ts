@@ -99,6 +99,8 @@ export type Forecast = {
 /** `GET overview`. */
 export type Overview = {
   readonly at: string;
+  /** Set if the page shows only saved usage: where that is from, and what is missing. */
+  readonly savedNote?: string | undefined;
   readonly sidecars: { readonly connected: number; readonly silent: number };
   readonly may: { readonly answer: boolean; readonly stop: boolean };
   /** Those that the viewer may see, 200 at most. */
@@ -143,7 +145,10 @@ export function parseGrouping(text: string): Grouping | undefined {
 /** The fields that rows can be ordered by. With a leading `-`, the largest come first. */
 export const ORDERS = ['name', 'state', 'today', 'week', 'month', 'calls', 'denied', 'limit'] as const;
 
-/** `calls` and `denied` are today's. `namespace` is '' and `state` null unless the row is an agent. */
+/**
+ * `calls` and `denied` are today's. `namespace` is '' and `state` null unless the row is an agent. In saved usage, only
+ * a stopped agent has a state.
+ */
 export type SpendRow = {
   readonly name: string;
   readonly namespace: string;

@@ -24,6 +24,8 @@ export type PageLimits = { readonly limits: readonly PageLimit[]; readonly omitt
 
 /** The current state of limits, agents, stops and approvals, in all namespaces. */
 export type PageState = PageLimits & {
+  /** Set if this is only what is saved in a state folder, and what agents do now is unknown. It says so, in sentences. */
+  readonly savedNote?: string;
   /** The revision of the active policies. */
   readonly revision: number;
   /** The custom key parts of the active policies. */

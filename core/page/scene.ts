@@ -29,7 +29,9 @@ export class Scene {
     this.context = context;
     this.state = state;
     this.limits = new ShownLimits(state.limits, context);
-    this.causes = findCauses({ ...state, agents, limits: this.limits }, context);
+    // A saved denial may no longer apply: the calls that were allowed after it are not saved.
+    const current = state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));
+    this.causes = findCauses({ ...state, agents: current, limits: this.limits }, context);
     addOutlook(this.limits.all, { causes: this.causes, agents }, context.wallMs);
     for (const each of agents) {
       this.agents.set(toNameKey(each.namespace, each.agent), each);
@@ -49,10 +51,12 @@ export class Scene {
     return { connected: sumOf('connected'), silent: sumOf('silent'), behind: sumOf('behind') };
   }
 
-  stateOf(namespace: string, name: string): AgentState {
+  /** Null if it is unknown, as in saved usage. */
+  stateOf(namespace: string, name: string): AgentState | null {
     const place = toNameKey(namespace, name);
     const blocked = this.blocked.get(place);
     if (blocked !== undefined) return blocked.state;
+    if (this.state.savedNote !== undefined) return null;
     const { heldCalls = 0, openCalls = 0, lastAllowedMs = 0 } = this.agents.get(place) ?? {};
     if (heldCalls > 0) return 'held';
     return openCalls > 0 || lastAllowedMs > this.context.wallMs - RUNNING_MS ? 'running' : 'idle';
@@ -65,7 +69,7 @@ export class Scene {
   limitsOf(namespace: string, name: string): LimitRow[] {
     const { limits } = this;
     const activity = this.agents.get(toNameKey(namespace, name));
-    const isAlone = activity !== undefined && this.#inNamespace.get(namespace) === 1;
+    const isAlone = activity !== undefined && this.state.savedNote === undefined && this.#inNamespace.get(namespace) === 1;
     const found = new Set([
       ...limits.withValue('agent', name, namespace),
       ...(activity?.decisions.flatMap((each) => limitOfDecision(limits, activity, each) ?? []) ?? []),

@@ -157,7 +157,7 @@ function fullestOf({ namespace, name }: Pick<Tally, 'namespace' | 'name'>, by: G
 function toOrdered(found: readonly Tally[], { by, order, isDescending }: RowsQuery, scene: Scene): Tally[] {
   const fill = (limit: LimitRow | undefined): number => (limit === undefined ? -1 : shareOf(limit));
   const rankOf = (tally: Tally): number => {
-    if (order === 'state') return STATES.indexOf(scene.stateOf(tally.namespace, tally.name));
+    if (order === 'state') return STATES.indexOf(scene.stateOf(tally.namespace, tally.name) ?? 'idle');
     if (order === 'limit') return fill(fullestOf(tally, by, scene));
     return order === 'name' ? 0 : tally[order];
   };

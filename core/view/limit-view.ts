@@ -59,7 +59,7 @@ export interface LimitsSource {
 }
 
 /** Most keys that a view shows. */
-const MAX_KEYS = 500;
+export const MAX_KEYS = 500;
 
 /** One key of a rule. `entry` is undefined for a rule that has no key yet. */
 export type LimitEntry = { readonly rule: LimitRule; readonly entry: KeyStanding | undefined };

@@ -127,20 +127,7 @@ export function openUseDatabase(directory: string, locking: string): UseDatabase
 function prepare(database: DatabaseSync, file: string, locking: string): void {
   database.exec(locking);
   database.exec('BEGIN IMMEDIATE');
-  const applicationId = pragma(database, 'application_id');
-  const version = pragma(database, 'user_version');
-  const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
-  if (applicationId === 0 && version === 0 && tables === 0) database.exec(SCHEMA);
-  else if (applicationId !== APPLICATION_ID)
-    throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
-  else if (version !== VERSION) {
-    const age = Number(version) > VERSION ? 'a newer' : 'an older';
-    throw invalidFile(
-      file,
-      `was written by ${age} flyball (format ${version}, this one reads ${VERSION})`,
-      OTHER_VERSION,
-    );
-  }
+  if (!hasSchema(database, file)) database.exec(SCHEMA);
   const columns = database.prepare('PRAGMA table_info(bucket_use)').all();
   for (const [column, type] of Object.entries(ADDED_COLUMNS))
     if (!columns.some(({ name }) => name === column))
@@ -149,6 +136,25 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
   chmodSync(file, 0o600);
   const [check] = database.prepare('PRAGMA quick_check(1)').all();
   if (check?.quick_check !== 'ok') throw invalidFile(file, 'is damaged', MOVE_AWAY);
+}
+
+/** False for an empty file. Throws a Problem (INVALID) if the file is not Flyball's, or of another version. */
+export function hasSchema(database: DatabaseSync, file: string): boolean {
+  const applicationId = pragma(database, 'application_id');
+  const version = pragma(database, 'user_version');
+  const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
+  if (applicationId === 0 && version === 0 && tables === 0) return false;
+  if (applicationId !== APPLICATION_ID)
+    throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
+  if (version !== VERSION) {
+    const age = Number(version) > VERSION ? 'a newer' : 'an older';
+    throw invalidFile(
+      file,
+      `was written by ${age} flyball (format ${version}, this one reads ${VERSION})`,
+      OTHER_VERSION,
+    );
+  }
+  return true;
 }
 
 function pragma(database: DatabaseSync, name: string): unknown {

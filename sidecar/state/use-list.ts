@@ -8,6 +8,7 @@ import type { UseRecord } from '../../core/key/durable-use.ts';
 import { GONE_MS } from './shared-use-store.ts';
 import {
   DELETE,
+  hasSchema,
   OF_BUCKET,
   OPEN_CALLS,
   openUseDatabase,
@@ -18,6 +19,9 @@ import {
   type UseDatabase,
 } from './use-database.ts';
 
+/** A process that opens or closes the file locks it briefly. */
+const READ_ONLY = { readOnly: true, timeout: 100 };
+
 /**
  * All saved records; none if the folder has no state file. Throws the Problems of `openUseDatabase`, including CONFLICT
  * while one process has the folder to itself.
@@ -25,6 +29,21 @@ import {
 export function listUse(directory: string): UseRecord[] {
   if (!existsSync(join(directory, 'use.db'))) return [];
   return inOneStep(directory, readAll);
+}
+
+/** Like `listUse`, but it takes no write lock and changes no file, so it can be polled beside running processes. */
+export function readUse(directory: string): UseRecord[] {
+  const file = join(directory, 'use.db');
+  if (!existsSync(file)) return [];
+  let database: UseDatabase['database'] | undefined;
+  try {
+    database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(file, READ_ONLY);
+    return hasSchema(database, file) ? readAll({ database, file }) : [];
+  } catch (error) {
+    throw toStateProblem(error, file);
+  } finally {
+    database?.close();
+  }
 }
 
 /** Deletes the records that `isOver` selects, in one transaction. Throws as `listUse` does. */
@@ -36,7 +55,7 @@ export function deleteSavedUse(directory: string, isOver: (record: UseRecord) =>
   });
 }
 
-function readAll({ database, file }: UseDatabase): UseRecord[] {
+function readAll({ database, file }: Omit<UseDatabase, 'checkPlace'>): UseRecord[] {
   return database
     .prepare('SELECT * FROM bucket_use')
     .all()

@@ -53,7 +53,7 @@ function Figures() {
 function View({ polled }: { readonly polled: Polled<Overview> }) {
   const { view } = address.value;
   if (polled.value === undefined) return <Waiting problem={polled.problem} />;
-  if (view === 'limits') return <LimitsView />;
+  if (view === 'limits') return <LimitsView isSaved={polled.value.savedNote !== undefined} />;
   return view === 'activity' ? <ActivityView /> : <OverviewView overview={polled.value} />;
 }
 
@@ -77,6 +77,7 @@ function Warnings({ overview, problem }: { readonly overview: Overview; readonly
   const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} not reporting: spend may be higher.`;
   return (
     <>
+      {overview.savedNote && <p class="saved">{overview.savedNote}</p>}
       <Note text={problem} />
       <Note text={silent === 0 ? '' : warning} />
     </>

@@ -16,7 +16,7 @@ function createBudget() {
     '{limits: [{name: day, unit: TotalTokens, per: [agent], budget: {limit: 100k, period: Day}}]}',
   );
   const decider = createDecider(rules);
-  decider.setWallClock(0, 0);
+  decider.setWallClock(0, 23 * HOUR);
   const sampler = new LimitSampler(
     { revision: 1, rules, standingsByKey: (rule) => decider.standingsByKey(rule, Date.now()) },
     { nowMs: () => Date.now() },
@@ -35,11 +35,11 @@ function createBudget() {
   return { sampler, reserve, spend, pace: () => Math.round(sampler.read().limits[0]?.stepsPerMinute ?? -1) };
 }
 
-/** It has spent 10 tokens a minute for twelve hours. */
+/** It has spent 10 tokens a minute for 20 minutes, from 23:00 on. */
 function createCalmBudget() {
   const budget = createBudget();
   budget.sampler.start();
-  budget.spend(10, MINUTE, 12 * 60);
+  budget.spend(10, MINUTE, 20);
   return budget;
 }
 
@@ -77,14 +77,14 @@ it('counts a new key from zero, but not what was spent before sampling began', (
   const [fresh, resumed] = [createBudget(), createBudget()];
   resumed.spend(60_000, 0);
   for (const { sampler } of [fresh, resumed]) sampler.start();
-  vi.advanceTimersByTime(HOUR);
+  vi.advanceTimersByTime(20 * MINUTE);
   fresh.spend(60_000, 0);
   expect([fresh.pace(), resumed.pace()]).toEqual([60_000, 0]);
 });
 
 it('follows a runaway into the next period', () => {
   const { spend, pace } = createCalmBudget();
-  vi.advanceTimersByTime(12 * HOUR - MINUTE);
+  vi.advanceTimersByTime(39 * MINUTE);
   spend(500, 5 * SECOND, 26);
   expect(pace()).toBe(6_000);
 });

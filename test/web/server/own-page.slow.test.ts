@@ -107,7 +107,7 @@ it("sums are equal in every grouping and to the provider's books, and no reply h
   expect([writer.today, writer.models.length, writer.sessions]).toEqual([
     ofWriter,
     2,
-    [{ name: 'writer-ben', today: ofWriter, calls: 4, denied: 0 }],
+    [{ name: 'writer-ben', today: ofWriter, calls: 4, denied: 0, cached: '0 %' }],
   ]);
 
   const paying = pay(asCoder, { amount: 500, to: 'ACME' });

@@ -14,8 +14,9 @@ import { showSpend } from './spend-part.tsx';
 const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
 
 export function BlockedNow({ overview }: { readonly overview: Overview }) {
-  const { blocked, blockedNotListed, agents, next } = overview;
+  const { blocked, blockedNotListed, agents, next, savedNote } = overview;
   const isCalm = overview.headline.blocked === 0;
+  const isLive = savedNote === undefined;
   return (
     <section aria-labelledby="blocked">
       <h2 id="blocked" tabIndex={-1}>
@@ -25,8 +26,13 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
         {blocked.map((each) => (
           <BlockedLine key={`${each.state} ${each.id}`} blocked={each} />
         ))}
-        {isCalm && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
-        {isCalm && agents.count > 1 && (
+        {isLive && isCalm && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
+        {!isLive && (
+          <li class="calm">
+            Denied calls are under Activity. To see running agents and act on them, use flyball run --open or flyball serve.
+          </li>
+        )}
+        {isLive && isCalm && agents.count > 1 && (
           <li class="calm">
             None of the {counted(agents.count, 'agent')} is denied, stopped or waiting for an answer.
           </li>

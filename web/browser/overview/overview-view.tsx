@@ -28,7 +28,13 @@ export function OverviewView({ overview }: { readonly overview: Overview }) {
   );
 }
 
-function FirstSteps({ overview: { limits, month, sidecars } }: { readonly overview: Overview }) {
+function FirstSteps({ overview: { limits, month, sidecars, savedNote } }: { readonly overview: Overview }) {
+  if (savedNote !== undefined)
+    return (
+      <h1 tabIndex={-1}>
+        No call of this month is saved here. <span>For earlier months, use flyball usage --since.</span>
+      </h1>
+    );
   return (
     <>
       <h1 tabIndex={-1}>

@@ -170,7 +170,7 @@ function RowName({
 }) {
   const name = <Name text={row.name} />;
   if (by === 'namespace') return <Link to={{ namespace: row.name, by: 'agent', q: '' }}>{name}</Link>;
-  if (row.state === null) return row.name === UNKNOWN ? <span class="quiet">no {by}</span> : name;
+  if (by !== 'agent') return row.name === UNKNOWN ? <span class="quiet">no {by}</span> : name;
   const hasNamesake = rows.some((other) => other !== row && other.name === row.name);
   return (
     <>

@@ -100,7 +100,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
   return (
     <>
       <p class="quiet">
-        {blocked ? blockedWords(blocked) : STATE_WORDS[state ?? 'idle']} · namespace {agent.namespace}
+        {state && `${blocked ? blockedWords(blocked) : STATE_WORDS[state]} · `}namespace {agent.namespace}
       </p>
       <p class="why">{agent.sentence}</p>
       <ToolArguments text={blocked?.toolArguments} />

@@ -35,7 +35,7 @@ export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
           </nav>
         )}
         {polled && <Namespaces names={polled.value?.namespaces ?? []} />}
-        {polled?.value && <Freshness confirmedMs={polled.confirmedMs} />}
+        {polled?.value && <Freshness confirmedMs={polled.confirmedMs} isSaved={polled.value.savedNote !== undefined} />}
         {polled?.value && <Viewer mayAct={polled.value.may.answer || polled.value.may.stop} />}
         <ThemeButton />
       </div>
@@ -63,9 +63,9 @@ function Namespaces({ names }: { readonly names: readonly string[] }) {
   );
 }
 
-function Freshness({ confirmedMs }: { readonly confirmedMs: number }) {
+function Freshness({ confirmedMs, isSaved }: { readonly confirmedMs: number; readonly isSaved: boolean }) {
   const ageMs = browserMs.value - confirmedMs;
-  if (ageMs < OLD_MS) return <span class="live">Live</span>;
+  if (ageMs < OLD_MS) return <span class="live">{isSaved ? 'Saved' : 'Live'}</span>;
   return <span class="live old">Not updated for {duration(ageMs)}</span>;
 }
 

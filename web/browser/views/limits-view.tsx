@@ -35,7 +35,7 @@ const MORE: Column<LimitRow> = ['This once', moreOf, 'num mid act'];
 
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
-export function LimitsView() {
+export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
   const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
     namespace: address.value.namespace,
   });
@@ -46,7 +46,7 @@ export function LimitsView() {
         Limits. <span>The fullest first.</span>
       </h1>
       <Note text={value ? '' : problem} />
-      {value && rows.length === 0 && <p class="nothing">No limit is active: Flyball only measures.</p>}
+      {value && rows.length === 0 && !isSaved && <p class="nothing">No limit is active: Flyball only measures.</p>}
       {rows.length > 0 && (
         <Table
           rows={rows}
@@ -55,7 +55,8 @@ export function LimitsView() {
         />
       )}
       <Pager pages={pages} rows={rows.length} />
-      {value && rows.length > 0 && <p class="foot">{enforcement(value)}</p>}
+      {value && rows.length > 0 && !isSaved && <p class="foot">{enforcement(value)}</p>}
+      {value && isSaved && <p class="foot">Only saved budgets are listed, in their current period. The budget of one run ends with it.</p>}
     </section>
   );
 }

@@ -15,8 +15,8 @@ export const nameOf = (month: Month): string => monthOf(noonOf(month, 14));
 export const endOf = (curve: readonly number[]): number => curve.at(-1) ?? 0;
 
 /** The first sentence of the headline. */
-export function blockedSentence({ headline: { blocked, asking }, may }: Overview): string {
-  if (blocked === 0) return 'Nobody is blocked.';
+export function blockedSentence({ headline: { blocked, asking }, may, savedNote }: Overview): string {
+  if (blocked === 0) return savedNote === undefined ? 'Nobody is blocked.' : 'Saved usage.';
   const who = `${counted(blocked, 'agent is', 'agents are')} blocked`;
   const waits = `${asking === 1 ? 'waits' : 'wait'} for ${may.answer ? 'your' : 'an'} answer`;
   if (asking === 0) return `${who}.`;

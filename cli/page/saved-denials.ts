@@ -1,0 +1,77 @@
+// The denied and held calls that runs have saved, by agent.
+
+import { statSync } from 'node:fs';
+import { UNITS } from '../../core/call/unit.ts';
+import { policyLabel, type Violation } from '../../core/denial/denial.ts';
+import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
+import { isTime, toNameKey } from '../../core/page/viewer-context.ts';
+import { MAX_DECISIONS } from '../../lib/wire/activity-message.ts';
+import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
+import type { DecisionLine, LimitLine } from '../../sidecar/observe/records/log-line.ts';
+import { savedDecisionFiles } from '../serve/saved-decisions.ts';
+
+/** Parses the files again only when they have changed. Their size is bounded, and so is its memory. */
+export class SavedDenials {
+  readonly #folder: string;
+  #read: { readonly version: string; readonly agents: readonly AgentActivity[] } | undefined;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** The agents with such calls from `fromMs` on. Rejects if a file cannot be read. */
+  async since(fromMs: number): Promise<AgentActivity[]> {
+    const files = savedDecisionFiles(this.#folder);
+    const version = files.map((file) => statSync(file, { throwIfNoEntry: false })?.size).join();
+    if (this.#read?.version !== version) this.#read = { version, agents: await readAgents(files) };
+    return this.#read.agents
+      .map((agent) => ({ ...agent, decisions: agent.decisions.filter(({ atMs }) => atMs >= fromMs) }))
+      .filter(({ decisions }) => decisions.length > 0);
+  }
+}
+
+async function readAgents(files: readonly string[]): Promise<AgentActivity[]> {
+  const lines: DecisionLine[] = [];
+  for (const file of files)
+    for await (const line of readLogLines(file))
+      if (line.event === 'decision' && isTime(line.ts) && (line.outcome === 'deny' || line.heldMs > 0))
+        lines.push(line);
+  lines.sort((a, b) => b.ts - a.ts);
+  return [...Map.groupBy(lines, ({ tenant, agent }) => toNameKey(tenant, agent)).values()].map((own) => ({
+    namespace: own[0]?.tenant ?? '',
+    agent: own[0]?.agent ?? '',
+    lastAllowedMs: 0,
+    openCalls: 0,
+    heldCalls: 0,
+    decisions: own.slice(0, MAX_DECISIONS).map(toDecision),
+  }));
+}
+
+function toDecision(line: DecisionLine): LimitedDecision {
+  const { id, user, session, keys } = line;
+  const isDenied = line.outcome === 'deny';
+  const violation = isDenied && line.limits[0] ? toViolation(line.limits[0]) : undefined;
+  return {
+    id,
+    atMs: line.ts,
+    outcome: isDenied ? 'deny' : 'hold',
+    user,
+    session,
+    keys,
+    subject: line.kind === 'LLM' ? line.model : line.tool,
+    reason: line.reason || undefined,
+    waitMs: isDenied ? line.waitMs : line.heldMs,
+    policy: violation ? policyLabel(violation.policy) : line.policy,
+    limit: violation?.limit ?? '',
+    violation,
+    detail: line.detail ?? '',
+  };
+}
+
+/** Undefined for a unit that this version does not know. Sentences about one call do not name the key parts. */
+function toViolation(line: LimitLine): Violation | undefined {
+  const { namespace, policy: name, revision, limit, quota, windowSeconds, period, remaining, requested } = line;
+  const unit = UNITS.find((known) => known === line.unit);
+  const policy = { namespace: namespace || undefined, name, revision };
+  return unit && { policy, limit, unit, per: [], quota, windowSeconds, remaining, requested, ...(period && { period }) };
+}

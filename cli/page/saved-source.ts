@@ -1,0 +1,90 @@
+// The source of the web UI for a state folder. It only reads, and holds no lock between requests.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import type { HistoryReader } from '../../core/history/usage-history.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import type { PageState } from '../../core/page/page-source.ts';
+import { PAST_DAYS } from '../../core/page/spend-table.ts';
+import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
+import type { Clock } from '../../lib/runtime/clock.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
+import { readBudgetHistory } from '../../sidecar/state/budget-history.ts';
+import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
+import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
+import type { PageSource } from '../../web/server/page-source.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { readSavedBudgets } from './saved-budgets.ts';
+import { SavedDenials } from './saved-denials.ts';
+
+export const READ_ONLY = 'flyball page is read-only: use flyball stop, resume, approve or budget.';
+
+/** Budgets and history are in `folder`. Stops, answers and denied calls are always in the user's state folder. */
+export function openSavedSource(
+  folder: string,
+  env: NodeJS.ProcessEnv,
+  clock: Clock,
+): PageSource & { close(): Promise<void> } {
+  const file = join(folder, HISTORY_FILE);
+  const opened = openHistory(file);
+  // A read would create the file.
+  const history: HistoryReader = {
+    query: async (query) => (existsSync(file) ? opened.query(query) : []),
+    revisions: async (spans) => (existsSync(file) ? opened.revisions(spans) : spans.map(() => 0)),
+  };
+  const home = userStateFolder(env) ?? folder;
+  const [stopFile, denials] = [new StopFile(home), new SavedDenials(home)];
+  const readAgents = async (toMs: number): Promise<AgentActivity[]> => {
+    const fromMs = toMs - PAST_DAYS * DAY_MS;
+    const rows = await history.query({ fromMs, toMs, by: ['namespace', 'agent'] });
+    // Runs with another state folder save their denied calls in the same files.
+    return (await denials.since(fromMs)).filter(({ namespace, agent }) =>
+      rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
+    );
+  };
+  const readState = async (): Promise<PageState> => {
+    const { problem, ...budgets } = readSavedBudgets(folder, clock.wallMs());
+    return {
+      ...budgets,
+      savedNote: [`This is the usage saved in ${folder}.`, problem, describeRunning(env)].filter(Boolean).join(' '),
+      revision: 0,
+      sidecars: { connected: 0, silent: 0, behind: 0 },
+      agents: await readAgents(clock.wallMs()),
+      stops: replay(await stopFile.read()),
+      approvals: [],
+    };
+  };
+  const readActions = async () => ({
+    stops: await stopFile.read(),
+    answers: await readAnswers(home),
+    budgets: readBudgetHistory(home),
+    policies: [],
+  });
+  const fail = (error: NodeJS.ErrnoException): never => {
+    const cause = `failed to read ${home} (${error.code}): check its rights and the disk`;
+    throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
+  };
+  const refuse = (): Promise<never> => Promise.reject(new Problem('FORBIDDEN', READ_ONLY));
+  return {
+    history,
+    state: () => readState().catch(fail),
+    acts: () => readActions().catch(fail),
+    stop: refuse,
+    answer: refuse,
+    findBudgets: refuse,
+    changeBudget: refuse,
+    close: () => opened.close(),
+  };
+}
+
+/** Names the running processes, whose calls may wait unseen; '' if there is none. */
+function describeRunning(env: NodeJS.ProcessEnv): string {
+  const names = findLocalSidecars(env).map(({ name, books }) =>
+    books === 'shared' ? name : `${name}, which keeps its usage elsewhere`,
+  );
+  return names.length === 0
+    ? ''
+    : `Running now: ${names.join('; ')}. For calls that wait, see flyball top and flyball approvals.`;
+}

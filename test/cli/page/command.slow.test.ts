@@ -1,0 +1,101 @@
+// `flyball page`, after real runs and beside them.
+
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import type { ActivityReply, AgentReply, LimitsReply } from '../../../core/page/page-api.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { temporaryFolder } from '../../temporary-folder.ts';
+import { pageAt } from '../../web/server/page-client.ts';
+import { flyball, nodeCommand, type Running, runWords, startFlyball, startServe } from '../flyball.ts';
+
+const POLICY = policyOf(['{name: calls, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}']);
+
+function endWithTest(running: Running): void {
+  onTestFinished(async () => {
+    running.process.kill('SIGTERM');
+    await running.finished;
+  });
+}
+
+/** A user with an empty state folder. */
+async function createUser() {
+  const [home, provider] = [temporaryFolder(), await createProvider()];
+  onTestFinished(() => provider.close());
+  const policies = join(home, 'policy.yaml');
+  writeFileSync(policies, POLICY);
+  const env = { XDG_STATE_HOME: home, BROWSER: 'true', ANTHROPIC_BASE_URL: provider.anthropicBaseUrl };
+  const run = (agent: string, calls: number, ...flags: string[]) => {
+    const script = `for (let call = 0; call < ${calls}; call++)
+      await (await fetch(process.env.ANTHROPIC_BASE_URL + '/v1/messages', {
+        method: 'POST',
+        headers: { 'content-type': 'application/json', 'x-api-key': 'k', 'anthropic-version': '2023-06-01' },
+        body: '{"model":"claude-haiku-4-5","max_tokens":50,"messages":[{"role":"user","content":"Hi"}]}',
+      })).text();`;
+    return flyball(runWords(policies, ['--agent', agent, ...flags], nodeCommand(script)), { env });
+  };
+  const open = async (...flags: string[]) => {
+    const running = startFlyball(['page', ...flags], { env });
+    endWithTest(running);
+    return { running, ...pageAt(Number(new URL((await running.printed('/\n')).trim()).port)) };
+  };
+  return { home, policies, env, meter: provider.meter, run, open };
+}
+
+it('shows the spending, the budget and the denied calls of a run that has ended, and changes nothing', async () => {
+  const { run, open, meter } = await createUser();
+  await run('coder', 5);
+  const page = await open();
+  expect(await page.overview()).toMatchObject({
+    savedNote: expect.stringMatching(/^This is the usage saved in \S+\.$/),
+    month: { spent: meter.total().costMicros },
+    may: { stop: false },
+  });
+  expect(await page.send<AgentReply>('agents/coder')).toMatchObject({
+    state: null,
+    calls: 3,
+    denied: 2,
+    limits: [{ name: 'calls', key: { agent: 'coder' }, used: 3, quota: 3, period: 'Total', mayAdd: false }],
+  });
+  expect((await page.send<ActivityReply>('activity')).denials).toMatchObject([
+    { agent: { name: 'coder' }, call: 'claude-haiku-4-5', count: 2, why: expect.stringContaining('3 requests') },
+  ]);
+  expect(await page.stop('default', 'coder')).toMatchObject({ status: 403 });
+  page.running.process.kill('SIGINT');
+  expect((await page.running.finished).code).toBe(0);
+});
+
+it('creates no file, and follows the runs and stops that come later', async () => {
+  const { run, open, home, env } = await createUser();
+  const page = await open();
+  expect(await page.overview()).toMatchObject({ agents: { count: 0 } });
+  await page.send('activity');
+  expect(existsSync(join(home, 'flyball'))).toBe(false);
+  expect(await run('coder', 1)).toMatchObject({ code: 0, err: expect.not.stringContaining('warning') });
+  await flyball(['stop', '--agent', 'coder'], { env });
+  const { blocked } = await until(page.overview, ({ agents, blocked }) => agents.count + blocked.length === 2);
+  expect(blocked).toMatchObject([{ state: 'stopped', mayAct: false }]);
+});
+
+it('with --state, shows only that folder, and says when a serve has locked its budgets', async () => {
+  const { run, open, home, env, policies } = await createUser();
+  const state = join(home, 'other');
+  mkdirSync(state);
+  await Promise.all([run('coder', 4), run('writer', 4, '--state', state)]);
+  const page = await open('--state', state);
+  expect((await page.send<ActivityReply>('activity')).denials).toMatchObject([{ agent: { name: 'writer' } }]);
+  expect((await page.send<LimitsReply>('limits')).limits).toMatchObject([{ key: { agent: 'writer' } }]);
+  endWithTest(await startServe(['--policies', policies, '--state', state, '--page-port', '0'], env));
+  const { savedNote } = await until(page.overview, (overview) => /Running/.test(overview.savedNote ?? ''));
+  expect(savedNote).toMatch(/Budgets are not shown: a running flyball has locked them.* Running now: flyball serve/);
+});
+
+it('reports a damaged state file on the page, and rejects a folder that cannot have state', async () => {
+  const { open, home, env } = await createUser();
+  writeFileSync(join(home, 'use.db'), 'not a database, '.repeat(100));
+  expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is damaged');
+  for (const state of ['none', join(home, 'missing')])
+    expect(await flyball(['page', '--state', state], { env })).toMatchObject({ code: 2, out: '' });
+});
