@@ -127,7 +127,8 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
     throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');
   if (url && control) throw new Problem('INVALID', '--url does not go with --control: give one of them');
   const request = isHistory ? readHistoryFlags(settings, readNow()) : undefined;
-  if ((url ?? control) === undefined) checkSavedFolder(folder, state, 'ask the running process with --url URL, or give --state DIR');
+  if ((url ?? control) === undefined)
+    checkSavedFolder(folder, state, 'ask the running process with --url URL, or give --state DIR');
   return request;
 }
 

@@ -43,7 +43,13 @@ export const page: Command<typeof TABLE> = {
     const source = openSavedSource(folder, terminal.env, clock);
     // Any free port: the usual one must stay free for a later run or serve.
     const address = { host: '127.0.0.1', port: 0 };
-    const server = await createPageServer({ ...address, source, access: ACCESS, clock, log: createTextLog(terminal) });
+    const server = await createPageServer({
+      ...address,
+      source,
+      access: ACCESS,
+      clock,
+      log: createTextLog(terminal),
+    });
     const stopped = untilStopped();
     const url = `http://${address.host}:${server.port}/`;
     terminal.out(`${url}\n`);

@@ -21,7 +21,8 @@ export function readSavedBudgets(folder: string, wallMs: number): PageLimits & {
     return { limits: all.slice(0, MAX_KEYS), omittedKeys: Math.max(0, all.length - MAX_KEYS) };
   } catch (error) {
     const { code, message } = toProblem(error);
-    const cause = code === 'CONFLICT' ? 'a running flyball has locked them, and flyball top shows them' : message;
+    const cause =
+      code === 'CONFLICT' ? 'a running flyball has locked them, and flyball top shows them' : message;
     return { limits: [], omittedKeys: 0, problem: `Budgets are not shown: ${cause}.` };
   }
 }

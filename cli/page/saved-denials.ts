@@ -70,8 +70,30 @@ function toDecision(line: DecisionLine): LimitedDecision {
 
 /** Undefined for a unit that this version does not know. Sentences about one call do not name the key parts. */
 function toViolation(line: LimitLine): Violation | undefined {
-  const { namespace, policy: name, revision, limit, quota, windowSeconds, period, remaining, requested } = line;
+  const {
+    namespace,
+    policy: name,
+    revision,
+    limit,
+    quota,
+    windowSeconds,
+    period,
+    remaining,
+    requested,
+  } = line;
   const unit = UNITS.find((known) => known === line.unit);
   const policy = { namespace: namespace || undefined, name, revision };
-  return unit && { policy, limit, unit, per: [], quota, windowSeconds, remaining, requested, ...(period && { period }) };
+  return (
+    unit && {
+      policy,
+      limit,
+      unit,
+      per: [],
+      quota,
+      windowSeconds,
+      remaining,
+      requested,
+      ...(period && { period }),
+    }
+  );
 }

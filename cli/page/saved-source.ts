@@ -44,11 +44,12 @@ export function openSavedSource(
       rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
     );
   };
+  const saved = `This is the usage saved in ${folder}. Denied calls are listed only for flyball run.`;
   const readState = async (): Promise<PageState> => {
     const { problem, ...budgets } = readSavedBudgets(folder, clock.wallMs());
     return {
       ...budgets,
-      savedNote: [`This is the usage saved in ${folder}.`, problem, describeRunning(env)].filter(Boolean).join(' '),
+      savedNote: [saved, problem, describeRunning(env)].filter(Boolean).join(' '),
       revision: 0,
       sidecars: { connected: 0, silent: 0, behind: 0 },
       agents: await readAgents(clock.wallMs()),

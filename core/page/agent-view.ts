@@ -40,7 +40,10 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
     blocked,
     sentence: blocked?.sentence ?? (row.state && SENTENCES[row.state]) ?? '',
     mayStop: reaches(context.acts, namespace) && !hasWildcard(name),
-    limits: [...new Set([...scene.limitsOf(namespace, name), ...findSharedLimits(tally, scene)])].slice(0, MAX_LINES),
+    limits: [...new Set([...scene.limitsOf(namespace, name), ...findSharedLimits(tally, scene)])].slice(
+      0,
+      MAX_LINES,
+    ),
     cache: { share: toCachedShare(total), lost: total.cacheLostMicros },
     models: toParts(parts, 'model'),
     tools: toParts(parts, 'tool'),

@@ -13,10 +13,14 @@ export function toDecisionRow(decision: LimitedDecision): DecisionRow {
 }
 
 /** Pass only the visible agents. */
-export function toDeniedCalls(agents: Iterable<AgentActivity>): Pick<ActivityReply, 'denials' | 'denialsNotListed'> {
+export function toDeniedCalls(
+  agents: Iterable<AgentActivity>,
+): Pick<ActivityReply, 'denials' | 'denialsNotListed'> {
   const groups = [...agents].flatMap(({ agent: name, namespace, decisions }) => {
     const denied = decisions.filter(({ outcome }) => outcome === 'deny');
-    const repeats = Map.groupBy(denied, (each) => [each.subject, each.reason, each.policy, each.limit].join('\n'));
+    const repeats = Map.groupBy(denied, (each) =>
+      [each.subject, each.reason, each.policy, each.limit].join('\n'),
+    );
     return [...repeats.values()].flatMap(([last, ...earlier]) =>
       last === undefined ? [] : [{ agent: { name, namespace }, last, count: 1 + earlier.length }],
     );

@@ -2,7 +2,7 @@
 
 import { compareCauses, toBlocked } from './blocked.ts';
 import type { Days } from './days.ts';
-import type { Forecast, Overview } from './page-api.ts';
+import type { Forecast, LimitRow, Overview } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
 import { reaches, toTime } from './viewer-context.ts';
@@ -93,18 +93,24 @@ function findBudget({ limits, context }: Scene, spent: number): number | null {
   return quotas.length === 0 ? null : Math.min(...quotas);
 }
 
-function toNext({ limits }: Scene): Overview['next'] {
+function toNext({ limits, agents, state }: Scene): Overview['next'] {
+  // The pod name of a run means nothing to its user.
+  const [only] = agents.size === 1 && state.pod !== undefined ? agents.values() : [];
   let next: Overview['next'] = null;
   for (const { row, namespace } of limits.all) {
     const { usedUpAt: at, key, isShadow } = row;
     if (at === null || isShadow || (next !== null && next.at <= at)) continue;
     next = {
-      name: key.agent ?? (Object.values(key).join(', ') || (namespace ?? 'the cluster')),
+      name: toOwnerName(only && key.pod === state.pod ? { ...key, pod: only.agent } : key, namespace),
       limit: row,
       at,
     };
   }
   return next;
+}
+
+function toOwnerName(key: LimitRow['key'], namespace = 'the cluster'): string {
+  return key.agent ?? (Object.values(key).join(', ') || namespace);
 }
 
 function sumOf(amounts: readonly number[]): number {

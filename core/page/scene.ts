@@ -30,7 +30,8 @@ export class Scene {
     this.state = state;
     this.limits = new ShownLimits(state.limits, context);
     // A saved denial may no longer apply: the calls that were allowed after it are not saved.
-    const current = state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));
+    const current =
+      state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));
     this.causes = findCauses({ ...state, agents: current, limits: this.limits }, context);
     addOutlook(this.limits.all, { causes: this.causes, agents }, context.wallMs);
     for (const each of agents) {
@@ -64,14 +65,16 @@ export class Scene {
 
   /**
    * The limits that are known to count an agent's calls, most used first. These are limits with its name in their key,
-   * limits that have denied or held it, and its namespace's common limits if it is the only agent there.
+   * limits that have denied or held it, and those of its process and namespace if it is the only agent there.
    */
   limitsOf(namespace: string, name: string): LimitRow[] {
     const { limits } = this;
     const activity = this.agents.get(toNameKey(namespace, name));
-    const isAlone = activity !== undefined && this.state.savedNote === undefined && this.#inNamespace.get(namespace) === 1;
+    const isAlone =
+      activity !== undefined && this.state.savedNote === undefined && this.#inNamespace.get(namespace) === 1;
     const found = new Set([
       ...limits.withValue('agent', name, namespace),
+      ...(isAlone ? limits.withValue('pod', this.state.pod ?? '', namespace) : []),
       ...(activity?.decisions.flatMap((each) => limitOfDecision(limits, activity, each) ?? []) ?? []),
       ...(isAlone
         ? limits.all.filter(

@@ -7,7 +7,7 @@ import { UNKNOWN } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import { toWords } from '../denial/amount.ts';
-import type { Reason, Violation } from '../denial/denial.ts';
+import { limitLabel, type Reason, type Violation } from '../denial/denial.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import type { LimitedDecision } from './agent-activity.ts';
@@ -163,7 +163,8 @@ export function toStoppedSentence(
 
 /** Why one call was denied or held. */
 export function toDecisionSentence(decision: LimitedDecision): string {
-  const { outcome, reason, violation, detail, waitMs, limit } = decision;
+  const { outcome, reason, violation, detail, waitMs, policy } = decision;
+  const limit = decision.limit && limitLabel(policy, decision.limit);
   if (outcome === 'hold')
     return `It waited ${(waitMs / 1_000).toFixed(1)} s${limit === '' ? '' : ` for the limit ${limit}`}.`;
   if (violation === undefined || (reason && FAILURES[reason])) return detail || `Denied: ${reason}.`;

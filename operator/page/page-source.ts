@@ -147,8 +147,7 @@ function toPolicyStops(
 }
 
 function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?: string; agent?: string }[] {
-  if (!hasSelectors(policy))
-    return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
+  if (!hasSelectors(policy)) return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
   const label = policyLabel(policy);
   return agents
     .filter(({ decisions }) =>

@@ -144,8 +144,7 @@ export function hasSchema(database: DatabaseSync, file: string): boolean {
   const version = pragma(database, 'user_version');
   const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
   if (applicationId === 0 && version === 0 && tables === 0) return false;
-  if (applicationId !== APPLICATION_ID)
-    throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
+  if (applicationId !== APPLICATION_ID) throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
   if (version !== VERSION) {
     const age = Number(version) > VERSION ? 'a newer' : 'an older';
     throw invalidFile(

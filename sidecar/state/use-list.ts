@@ -31,7 +31,7 @@ export function listUse(directory: string): UseRecord[] {
   return inOneStep(directory, readAll);
 }
 
-/** Like `listUse`, but it takes no write lock and changes no file, so it can be polled beside running processes. */
+/** Like `listUse`, but it takes no write lock, so it can be polled beside running processes. */
 export function readUse(directory: string): UseRecord[] {
   const file = join(directory, 'use.db');
   if (!existsSync(file)) return [];

@@ -49,7 +49,7 @@ it('shows the spending, the budget and the denied calls of a run that has ended,
   await run('coder', 5);
   const page = await open();
   expect(await page.overview()).toMatchObject({
-    savedNote: expect.stringMatching(/^This is the usage saved in \S+\.$/),
+    savedNote: expect.stringMatching(/^This is the usage saved in \S+\. Denied .* flyball run\.$/),
     month: { spent: meter.total().costMicros },
     may: { stop: false },
   });
@@ -60,7 +60,12 @@ it('shows the spending, the budget and the denied calls of a run that has ended,
     limits: [{ name: 'calls', key: { agent: 'coder' }, used: 3, quota: 3, period: 'Total', mayAdd: false }],
   });
   expect((await page.send<ActivityReply>('activity')).denials).toMatchObject([
-    { agent: { name: 'coder' }, call: 'claude-haiku-4-5', count: 2, why: expect.stringContaining('3 requests') },
+    {
+      agent: { name: 'coder' },
+      call: 'claude-haiku-4-5',
+      count: 2,
+      why: expect.stringContaining('limit test/calls (3 requests'),
+    },
   ]);
   expect(await page.stop('default', 'coder')).toMatchObject({ status: 403 });
   page.running.process.kill('SIGINT');
@@ -75,7 +80,10 @@ it('creates no file, and follows the runs and stops that come later', async () =
   expect(existsSync(join(home, 'flyball'))).toBe(false);
   expect(await run('coder', 1)).toMatchObject({ code: 0, err: expect.not.stringContaining('warning') });
   await flyball(['stop', '--agent', 'coder'], { env });
-  const { blocked } = await until(page.overview, ({ agents, blocked }) => agents.count + blocked.length === 2);
+  const { blocked } = await until(
+    page.overview,
+    ({ agents, blocked }) => agents.count + blocked.length === 2,
+  );
   expect(blocked).toMatchObject([{ state: 'stopped', mayAct: false }]);
 });
 
@@ -89,7 +97,9 @@ it('with --state, shows only that folder, and says when a serve has locked its b
   expect((await page.send<LimitsReply>('limits')).limits).toMatchObject([{ key: { agent: 'writer' } }]);
   endWithTest(await startServe(['--policies', policies, '--state', state, '--page-port', '0'], env));
   const { savedNote } = await until(page.overview, (overview) => /Running/.test(overview.savedNote ?? ''));
-  expect(savedNote).toMatch(/Budgets are not shown: a running flyball has locked them.* Running now: flyball serve/);
+  expect(savedNote).toMatch(
+    /Budgets are not shown: a running flyball has locked them.* Running now: flyball serve/,
+  );
 });
 
 it('reports a damaged state file on the page, and rejects a folder that cannot have state', async () => {

@@ -265,6 +265,12 @@ describe('used up about', () => {
     expect(look({ limits }).next).toMatchObject({ name: 'x' });
   });
 
+  it('names the agent of a run for the budget of that run', () => {
+    const limits = [spending(1, '', { key: { pod: 'vm:pid-7' } })];
+    const { next, scene } = look({ limits, pod: 'vm:pid-7', agents: [agentOf('x')] });
+    expect([next?.name, scene.limitsOf('a', 'x').length]).toEqual(['x', 1]);
+  });
+
   it('is not shown for any key that blocks its agent already', () => {
     const decisions = [denialOf({ violation: { ...VIOLATION, remaining: 5 * USD } })];
     const agents = ['x', 'y'].map((name) => agentOf(name, { decisions }));

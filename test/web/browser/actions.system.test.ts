@@ -76,7 +76,7 @@ describe('by keyboard alone', () => {
 
     await pressByKeys(page, 'Activity');
     await shows(
-      page.locator('.list tbody'),
+      page.locator('.list > table tbody'),
       /lead stopped support-triage until 15:32 “too dear” this page.*lead denied researcher/,
     );
   });

@@ -26,7 +26,10 @@ it('the first screen says who is blocked, why, until when, what the month will c
     page.locator('.blocked li', { hasText: 'code-review' }),
     /Denied The next call does not fit the \$0\.04 that is left of \$25\.00 for today\..* Until 00:00 in 9 h 28 min/,
   );
-  await shows(row(stage, 'researcher'), /^researcher Asks \$24\.87 .* \$24\.87 of \$25\.00 today, blocks calls$/);
+  await shows(
+    row(stage, 'researcher'),
+    /^researcher Asks \$24\.87 .* \$24\.87 of \$25\.00 today, blocks calls$/,
+  );
   for (const part of ['.blocked li:last-child', '.month figcaption', '.spend tbody tr:nth-child(3)']) {
     const { y = Number.NaN, height = 0 } = (await page.locator(part).boundingBox()) ?? {};
     expect(y + height, part).toBeLessThan(900);

@@ -5,7 +5,16 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { describe, expect, it } from 'vitest';
 import { DESKTOP, PHONE } from './chromium.ts';
-import { busyScene, emptyScene, ODD_NAMES, oddScene, oneAgentScene } from './scenes.ts';
+import {
+  busyScene,
+  dayBudget,
+  emptyScene,
+  NOW_MS,
+  ODD_NAMES,
+  oddScene,
+  oneAgentScene,
+  sumOf,
+} from './scenes.ts';
 import { flawsOf, rowNames, shows, sidewaysOf } from './screen.ts';
 import { ACCESS } from './stage.ts';
 import { useStages } from './staged.ts';
@@ -155,4 +164,28 @@ it('spend at a guessed price has a ~ and a footnote', async () => {
   await shows(stage.page.locator('.month'), '~$');
   await shows(stage.page.locator('.spend'), /~\$.*at a guessed price: run flyball prices update/s);
   await expectToFit(stage.page);
+});
+
+it('a laptop spells limits as budget add does, and labels an unused limit and a denied tool', async () => {
+  const [scene, coder] = [oneAgentScene(), { agent: 'coder', namespace: 'default', today: 0, budget: 1 }];
+  const denied = { ...sumOf(coder, NOW_MS - (NOW_MS % 3_600_000), 0), denied: 1_200 };
+  scene.sums.push({ ...denied, tool: 'wipe', model: 'unknown' }, { ...denied, inputTokens: 9 });
+  scene.limits.push({ ...dayBudget(coder), limit: 'idle', key: {}, per: ['agent'] });
+  const { page, visit } = await open(scene);
+  await visit('?view=limits&agent=coder&agentNamespace=default');
+  await shows(page.locator('.list'), /This once agents\/daily-spend agent coder .* agents\/idle each agent /);
+  await shows(page.getByRole('dialog'), 'Tools today Name Calls Cached input Spent wipe 1,200 denied');
+  await expectFlawless(page);
+});
+
+it('saved usage claims no state of an agent, and no room in a budget', async () => {
+  const scene = { ...busyScene(), stops: [], approvals: [], savedNote: 'This is the usage saved in /state.' };
+  const { page, visit } = await open(scene, { access: ACCESS.readOnly });
+  await visit();
+  await shows(page.locator('body'), /Saved Read only .*saved in \/state\. Saved usage\..* code-review \$/);
+  expect(await page.locator('body').innerText()).not.toMatch(/Live|blocked|Idle|Running/);
+  await expectFlawless(page);
+  await visit('?view=limits');
+  await shows(page.locator('.list'), 'Only saved budgets are listed');
+  expect(await page.locator('.list').innerText()).not.toMatch(/has room|Revision/);
 });

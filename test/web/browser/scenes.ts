@@ -31,11 +31,13 @@ export type SceneLimit = {
   readonly period?: 'Day' | 'Month';
   readonly windowSeconds: number;
   readonly resetSeconds: number;
+  readonly per?: readonly string[];
   readonly stepsPerMinute?: number;
 };
 
 export type Scene = {
   sidecars: PageState['sidecars'];
+  readonly savedNote?: string;
   readonly sums: HourSum[];
   readonly agents: AgentActivity[];
   readonly limits: SceneLimit[];

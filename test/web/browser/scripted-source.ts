@@ -31,9 +31,10 @@ export class ScriptedSource implements PageSource {
   }
 
   async state(): Promise<PageState> {
-    const { agents, sidecars, limits } = this.scene;
+    const { agents, sidecars, limits, savedNote } = this.scene;
     const views = limits.map((limit) => this.#toView(limit)).sort((a, b) => b.usedPercent - a.usedPercent);
     return {
+      ...(savedNote && { savedNote }),
       revision: 14,
       sidecars,
       agents,
@@ -103,6 +104,7 @@ export class ScriptedSource implements PageSource {
       limit,
       unit,
       key,
+      ...(each.per && { per: each.per }),
       mode: 'Enforce',
       match: {},
       windowSeconds,

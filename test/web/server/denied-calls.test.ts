@@ -6,7 +6,13 @@ import { agentOf, budgetOf, denialOf, NOW } from '../../core/page/samples.ts';
 import { startPage, sumOf } from './page-world.ts';
 
 it('Activity lists the denied calls that the viewer may see, newest first, and counts repeats', async () => {
-  const wipe = { subject: 'wipe', reason: 'TOOL_RESTRICTED', violation: undefined, limit: '', detail: 'No.' } as const;
+  const wipe = {
+    subject: 'wipe',
+    reason: 'TOOL_RESTRICTED',
+    violation: undefined,
+    limit: '',
+    detail: 'No.',
+  } as const;
   const decisions = [
     denialOf({ id: 'held', atMs: NOW, outcome: 'hold' }),
     denialOf({ id: 'third', atMs: NOW - 1 }),
@@ -16,7 +22,13 @@ it('Activity lists the denied calls that the viewer may see, newest first, and c
   const other = agentOf('y', { namespace: 'b', decisions: [denialOf({ id: 'other', atMs: NOW - 2 })] });
   const { as } = await startPage({ agents: [agentOf('x', { decisions }), other] });
   expect((await as('root').send<ActivityReply>('activity')).denials).toMatchObject([
-    { id: 'third', agent: { name: 'x' }, call: 'gpt-5', count: 2, why: expect.stringContaining('$25.00') },
+    {
+      id: 'third',
+      agent: { name: 'x' },
+      call: 'gpt-5',
+      count: 2,
+      why: expect.stringContaining('a/team/day ($25.00'),
+    },
     { id: 'other', agent: { name: 'y', namespace: 'b' }, count: 1 },
     { id: 'tool', call: 'wipe', count: 1, why: 'No.' },
   ]);
@@ -33,7 +45,9 @@ it('Activity says how many rows of denied calls it leaves out', async () => {
 
 it('a denied tool has the number of its denials', async () => {
   const { root } = await startPage({}, [sumOf('x', 0, NOW, { tool: 'wipe', calls: 0, denied: 3 })]);
-  expect((await root.send<AgentReply>('agents/x')).tools).toMatchObject([{ name: 'wipe', calls: 0, denied: 3 }]);
+  expect((await root.send<AgentReply>('agents/x')).tools).toMatchObject([
+    { name: 'wipe', calls: 0, denied: 3 },
+  ]);
 });
 
 it("an agent's view has its own limits, then those that it shares, and none that may not count it", async () => {

@@ -29,7 +29,8 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
         {isLive && isCalm && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
         {!isLive && (
           <li class="calm">
-            Denied calls are under Activity. To see running agents and act on them, use flyball run --open or flyball serve.
+            Denied calls are under Activity. To see running agents and act on them, use flyball run --open or
+            flyball serve.
           </li>
         )}
         {isLive && isCalm && agents.count > 1 && (

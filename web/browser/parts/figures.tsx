@@ -1,6 +1,7 @@
 // Small figures and pictures for the cells of tables. Sizes are attributes of SVG: the page may have no inline styles.
 
 import type { ComponentChildren } from 'preact';
+import { limitLabel } from '../../../core/denial/denial.ts';
 import type { LimitRow, SpendRow } from '../../../core/page/page-api.ts';
 import { markGuess, toGuessNote } from '../../../core/prices/guess-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
@@ -32,7 +33,8 @@ export function Fact({ name, children }: { readonly name: string; readonly child
 export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRow }) {
   return (
     <>
-      {policy}/<wbr />
+      {limitLabel(policy, '')}
+      <wbr />
       {name}
     </>
   );

@@ -59,7 +59,9 @@ export function ActivityView() {
       <Note text={value ? '' : problem} />
       {value && pages.skipped === 0 && <DeniedCalls activity={value} />}
       {value && <h2>Who did what</h2>}
-      {value && actions.length === 0 && <p class="nothing">Nobody has allowed, stopped or changed anything yet.</p>}
+      {value && actions.length === 0 && (
+        <p class="nothing">Nobody has allowed, stopped or changed anything yet.</p>
+      )}
       {actions.length > 0 && <Table rows={actions} columns={COLUMNS} />}
       <Pager pages={pages} rows={actions.length} />
     </section>
@@ -70,9 +72,15 @@ function DeniedCalls({ activity: { denials, denialsNotListed } }: { readonly act
   return (
     <div class="denials">
       <h2>Denied calls</h2>
-      {denials.length === 0 ? <p class="nothing">None of late.</p> : <Table rows={denials} columns={DENIALS} />}
+      {denials.length === 0 ? (
+        <p class="nothing">None of late.</p>
+      ) : (
+        <Table rows={denials} columns={DENIALS} />
+      )}
       {denialsNotListed > 0 && (
-        <p class="foot">{whole(denialsNotListed)} older rows are not listed. The view of an agent has its own.</p>
+        <p class="foot">
+          {whole(denialsNotListed)} older rows are not listed. The view of an agent has its own.
+        </p>
       )}
     </div>
   );

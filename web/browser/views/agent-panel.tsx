@@ -41,7 +41,7 @@ const LIMITS: readonly Column<LimitRow>[] = [
 ];
 const PARTS: readonly Column<PartRow>[] = [
   ['Name', ({ name }) => <Name text={name} />],
-  ['Calls', callWords, 'num quiet narrow'],
+  ['Calls', (part) => <Calls part={part} />, 'num quiet narrow'],
   ['Cached input', ({ cached }) => cached && `cached: ${cached}`, 'num quiet narrow'],
   ['Spent', ({ today, guessed }) => <Usd micros={today} guessed={guessed} />, 'num narrow'],
 ];
@@ -72,10 +72,13 @@ const ACTS: readonly Column<ActionRow>[] = [
   ],
 ];
 
-/** `3 calls`, `3 calls, 1 denied`, `1 denied`. */
-function callWords({ calls, denied }: PartRow): string {
-  if (denied === 0) return counted(calls, 'call');
-  return `${calls === 0 ? '' : `${counted(calls, 'call')}, `}${whole(denied)} denied`;
+function Calls({ part: { calls, denied } }: { readonly part: PartRow }) {
+  return (
+    <>
+      {(calls > 0 || denied === 0) && <div>{counted(calls, 'call')}</div>}
+      {denied > 0 && <div>{whole(denied)} denied</div>}
+    </>
+  );
 }
 
 export function AgentPanel({ name, namespace }: AgentRef) {
@@ -136,7 +139,12 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
 function Lists({ agent }: { readonly agent: AgentReply }) {
   return (
     <>
-      <List title="Limits" rows={agent.limits} columns={LIMITS} none="None is known. Limits for each user, session, model or tool are under Limits." />
+      <List
+        title="Limits"
+        rows={agent.limits}
+        columns={LIMITS}
+        none="None is known for this agent. The Limits view has all."
+      />
       <List title="Models today" rows={agent.models} columns={PARTS} />
       <List title="Tools today" rows={agent.tools} columns={PARTS} />
       <List title="Sessions today" rows={agent.sessions} columns={PARTS} />

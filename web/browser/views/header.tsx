@@ -35,7 +35,9 @@ export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
           </nav>
         )}
         {polled && <Namespaces names={polled.value?.namespaces ?? []} />}
-        {polled?.value && <Freshness confirmedMs={polled.confirmedMs} isSaved={polled.value.savedNote !== undefined} />}
+        {polled?.value && (
+          <Freshness confirmedMs={polled.confirmedMs} isSaved={polled.value.savedNote !== undefined} />
+        )}
         {polled?.value && <Viewer mayAct={polled.value.may.answer || polled.value.may.stop} />}
         <ThemeButton />
       </div>

@@ -28,8 +28,20 @@ const COLUMNS: readonly Column<LimitRow>[] = [
     ),
   ],
   ['For', (limit) => <Name text={keyWords(limit)} />, 'mid'],
-  ['Used', (limit) => <LimitUse limit={limit} />],
-  ['Expected', (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">has room</span>, 'mid'],
+  [
+    'Used',
+    (limit) => (
+      <>
+        <LimitUse limit={limit} />
+        <span class="phone quiet">{endWords(limit, nowMs.peek())}</span>
+      </>
+    ),
+  ],
+];
+const EXPECTED: Column<LimitRow> = [
+  'Expected',
+  (limit) => endWords(limit, nowMs.peek()) || <span class="quiet">has room</span>,
+  'mid',
 ];
 const MORE: Column<LimitRow> = ['This once', moreOf, 'num mid act'];
 
@@ -40,23 +52,28 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
     namespace: address.value.namespace,
   });
   const rows = useStableOrder(value?.limits ?? [], url, keyOfLimit);
+  const columns = [
+    ...COLUMNS,
+    ...(isSaved ? [] : [EXPECTED]),
+    ...(rows.some(({ mayAdd }) => mayAdd) ? [MORE] : []),
+  ];
   return (
     <section class="list">
       <h1 tabIndex={-1}>
         Limits. <span>The fullest first.</span>
       </h1>
       <Note text={value ? '' : problem} />
-      {value && rows.length === 0 && !isSaved && <p class="nothing">No limit is active: Flyball only measures.</p>}
-      {rows.length > 0 && (
-        <Table
-          rows={rows}
-          keyOf={keyOfLimit}
-          columns={rows.some(({ mayAdd }) => mayAdd) ? [...COLUMNS, MORE] : COLUMNS}
-        />
+      {value && rows.length === 0 && !isSaved && (
+        <p class="nothing">No limit is active: Flyball only measures.</p>
       )}
+      {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
       {value && rows.length > 0 && !isSaved && <p class="foot">{enforcement(value)}</p>}
-      {value && isSaved && <p class="foot">Only saved budgets are listed, in their current period. The budget of one run ends with it.</p>}
+      {value && isSaved && (
+        <p class="foot">
+          Only saved budgets are listed, in their current period. The budget of one run ends with it.
+        </p>
+      )}
     </section>
   );
 }
