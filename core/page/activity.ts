@@ -5,7 +5,6 @@ import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
-import { limitLabel, policyLabel } from '../denial/denial.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { isQuarantine, type StopAction } from '../stops/stop-action.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
@@ -72,7 +71,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
       budget && (state === 'denied' ? 'more' : `${describeAmount(budget.unit, budget.amount)} more`);
     return {
       ...toAuthor(by),
-      on: budget ? toLabel(budget.rule) : policy,
+      on: budget ? partsOfRule(budget.rule).label : policy,
       reason: '',
       what: `${state === 'denied' ? 'denied' : 'allowed'} ${agent} ${more ?? `a call of ${what}`}`,
     };
@@ -82,7 +81,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
 
 function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
   if (!isDone(result)) return [];
-  const { per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const { label, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
   const values = valuesOf(per, action.bucket.key);
   const toLine = () => {
     const [recipient, amount] = [describeKey(values), describeAmount(unit, result.units)];
@@ -94,7 +93,7 @@ function ofBudget({ act: action, result }: HistoryRecord): ActionEntry[] {
     }[action.kind];
     const author =
       action.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(action.by);
-    return { ...author, what, on: toLabel(action.bucket.ruleId), reason: action.reason };
+    return { ...author, what, on: label, reason: action.reason };
   };
   return [{ atMs: action.atMs, namespace: namespaceOfBucket(action.bucket), agent: values.agent, toLine }];
 }
@@ -111,11 +110,6 @@ export function describeKey(values: Readonly<Record<string, string>>): string {
     part === 'agent' ? value : `${part} ${value}`,
   );
   return parts.join(', ') || 'all agents';
-}
-
-function toLabel(ruleId: string): string {
-  const { namespace, policy: name, limit } = partsOfRule(ruleId);
-  return limitLabel(policyLabel({ namespace, name }), limit);
 }
 
 function toAuthor(by: string): Pick<ActionRow, 'who' | 'way'> {
