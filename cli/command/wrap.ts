@@ -1,14 +1,17 @@
 // Breaks text into lines.
 
+import { citesPage } from './page-links.ts';
+
 /**
  * Fills lines of at most `columns` with the items, such as words. The first line begins with `first`, the others with
- * `indent`. An item is never split, so one that is too long has a line of its own.
+ * `indent`. An item is never split, so one that is too long has a line of its own. So does the path of a page, which
+ * the terminal replaces with a long URL.
  */
 export function fillLines(items: readonly string[], columns: number, first = '', indent = first): string[] {
   const lines: string[] = [];
   let line = first + (items[0] ?? '');
   for (const item of items.slice(1)) {
-    if (line.length + 1 + item.length <= columns) line += ` ${item}`;
+    if (line.length + 1 + item.length <= columns && !citesPage(`${line} ${item}`)) line += ` ${item}`;
     else {
       lines.push(line);
       line = indent + item;

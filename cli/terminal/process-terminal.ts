@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
-import { linkPages } from './page-links.ts';
+import { linkPages } from '../command/page-links.ts';
 
 /** Error codes of a write to a pipe or socket that its reader has closed. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);

@@ -12,8 +12,9 @@ const CALLS = [
   ...KUBECTL_FLYBALL.commands.map(({ name }) => [`kubectl flyball ${name}`, ['kube', name]] as const),
 ];
 
+/** A URL cannot be broken, so it may exceed the width if it has a line to itself. */
 function tooLong(text: string): string[] {
-  return text.split('\n').filter((line) => line.length > 80);
+  return text.split('\n').filter((line) => line.length > 80 && !/^ *\(?file:\S+$/.test(line));
 }
 
 describe('help', () => {

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { linkPages } from '../../../cli/terminal/page-links.ts';
+import { linkPages } from '../../../cli/command/page-links.ts';
 import { flyball } from '../flyball.ts';
 
 it.each([
