@@ -9,7 +9,7 @@ import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { NO_STATE } from '../command/state-folder.ts';
 import { exitCodeOf, runChild } from '../run/child.ts';
-import { loopbackUrl } from '../run/join.ts';
+import { loopbackUrl } from '../run/join-url.ts';
 import { findRunAddress } from '../serve/run-address.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
 

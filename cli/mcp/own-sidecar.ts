@@ -12,7 +12,8 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/s
 import { NO_STATE } from '../command/state-folder.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
-import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
+import { findGovernor } from '../run/command-governor.ts';
+import type { CommandGovernor } from '../run/governor-types.ts';
 import type { McpInvocation } from './settings.ts';
 
 /** Where budgets are kept, as a value of `--state`. */

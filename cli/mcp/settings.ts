@@ -3,7 +3,7 @@
 import { name } from '../../lib/runtime/name-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Invocation } from '../command/command.ts';
-import { joinUrl, loopbackUrl } from '../run/join.ts';
+import { joinUrl, loopbackUrl } from '../run/join-url.ts';
 
 const { policies, agent, user, labels, namespace, state } = SIDECAR_SETTINGS;
 

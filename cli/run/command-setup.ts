@@ -18,8 +18,8 @@ import type { ClientSetup, RunningSidecar, StartedCommand } from './clients/clie
 import { codex } from './clients/codex.ts';
 import { liteLlm } from './clients/gemini-api-base.ts';
 import { geminiCli } from './clients/gemini-cli.ts';
-import type { CommandGovernor } from './command-governor.ts';
 import { findOwnProxySetting, findPipe, readEnvFiles } from './env-files.ts';
+import type { CommandGovernor } from './governor-types.ts';
 import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
 
 /** In order: Gemini CLI removes a variable that LiteLLM's setup reads. */

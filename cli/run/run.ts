@@ -19,12 +19,13 @@ import { RUN_SUMMARY, toSummaryForm } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { runChild } from './child.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
-import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
+import { findGovernorOf } from './command-governor.ts';
 import { type Remarks, setUpCommand } from './command-setup.ts';
 import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from './flag-limits/flags.ts';
+import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
-import { joinUrl } from './join.ts';
+import { joinUrl } from './join-url.ts';
 import { reportEnd } from './run-end.ts';
 import { ContactedHosts } from './summary/contacted-hosts.ts';
 

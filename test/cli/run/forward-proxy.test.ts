@@ -1,7 +1,8 @@
 // `flyball run --join --forward-proxy`.
 
 import { expect, it } from 'vitest';
-import { findGovernor, type GovernorOptions } from '../../../cli/run/command-governor.ts';
+import { findGovernor } from '../../../cli/run/command-governor.ts';
+import type { GovernorOptions } from '../../../cli/run/governor-types.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { type ProxyWorld, startProxy } from '../../sidecar/front-ends/forward-proxy/world.ts';
 import { policyOf } from '../../sidecar/governed.ts';

@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { type JoinResult, join, loopbackUrl } from '../../../cli/run/join.ts';
+import { type JoinResult, join } from '../../../cli/run/join.ts';
+import { loopbackUrl } from '../../../cli/run/join-url.ts';
 import { askChat, chatBody } from '../../sidecar/front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.ts';
 

@@ -1,0 +1,62 @@
+// What a command needs to know of the sidecar that governs it, whether that is its own or a joined one.
+
+import type { Policy } from '../../core/policy/policy.ts';
+import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
+import type { MemberSettings } from '../../sidecar/front-ends/team/settings.ts';
+import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
+import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import type { Terminal } from '../command/command.ts';
+import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
+import type { SummaryForm } from '../serve/summary.ts';
+
+/** The sidecar that governs the command, or the problems that prevent it. */
+export type CommandGovernor =
+  | {
+      readonly kind: 'found';
+      readonly origin: string;
+      /** FLYBALL_URL of the command: it names the agent and this run. */
+      readonly url: string;
+      /** The address of its gRPC API; undefined if it serves none. */
+      readonly grpcTarget: string | undefined;
+      /** The URL of its forward proxy; undefined unless the command is to use it. */
+      readonly proxy: string | undefined;
+      /** The providers whose base URLs point at it. */
+      readonly providers: readonly ProviderAddress[];
+      /** Lines about a joined sidecar: where prompts go, and which providers of the command it does not govern. */
+      readonly warnings: string;
+      readonly heading: string;
+      /** The policies that this process read from files at its start. */
+      readonly policies: readonly Policy[];
+      /** Set if calls are captured. */
+      readonly captured: Captured | undefined;
+      /** Set if the sidecar runs in this process. */
+      readonly sidecar?: Sidecar;
+      /**
+       * Call it after the command has ended. Closes or leaves the sidecar, and resolves to the usage; undefined if that
+       * is unknown.
+       */
+      leave(): Promise<readonly UsageRow[] | undefined>;
+    }
+  | { readonly kind: 'none'; readonly problems: readonly string[] };
+
+/** The options of `findGovernor`. */
+export type GovernorOptions = {
+  readonly settings: StandaloneOptions['settings'] &
+    Partial<MemberSettings> & {
+      readonly join: URL | undefined;
+      readonly summary: SummaryForm;
+    };
+  readonly terminal: Terminal;
+  readonly version: string;
+  /** See StandaloneOptions. */
+  readonly savesRecords?: boolean;
+  /** See StandaloneOptions. */
+  readonly flagPolicy?: StandaloneOptions['flagPolicy'];
+  /** See StandaloneOptions. */
+  readonly capture?: StandaloneOptions['capture'];
+  /** See StandaloneOptions. */
+  readonly heldKeys?: StandaloneOptions['heldKeys'];
+  /** See StandaloneOptions. */
+  readonly matches?: StandaloneOptions['matches'];
+};

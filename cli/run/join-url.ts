@@ -1,0 +1,52 @@
+// Parses the address of a sidecar that a command joins.
+
+import { RUN_ID, RUN_PREFIX } from '../../lib/agent-env/base-urls.ts';
+import { type SettingParser, url } from '../../lib/runtime/setting-parsers.ts';
+import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+
+/** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
+const LOOPBACK = '127.0.0.1';
+
+/** Parses the address of a `flyball serve` on this machine. */
+export function loopbackUrl(): SettingParser<URL> {
+  const inner = url(DEFAULT_ORIGIN);
+  const hint = `the address that flyball serve prints, such as ${DEFAULT_ORIGIN}`;
+  const parse: SettingParser<URL>['parse'] = (text) => {
+    const parsed = inner.parse(text);
+    if (parsed.kind === 'invalid') return parsed;
+    const { protocol, hostname, pathname, search, hash } = parsed.value;
+    if (protocol !== 'http:' || ![LOOPBACK, 'localhost'].includes(hostname)) {
+      const problem = `is not on this machine; prompts and keys must stay on it: write ${hint}`;
+      return { kind: 'invalid', problem };
+    }
+    // Accept a FLYBALL_URL from which the agent was removed: it still has the run id.
+    const isOfRun =
+      pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
+    const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';
+    parsed.value.pathname = '/';
+    parsed.value.hostname = LOOPBACK;
+    return isBare
+      ? parsed
+      : { kind: 'invalid', problem: `has a path; write ${hint}, and the name as --agent` };
+  };
+  return { ...inner, hint, parse };
+}
+
+/** Like `loopbackUrl`, and also the address of a team server. */
+export function joinUrl(): SettingParser<URL> {
+  const local = loopbackUrl();
+  const parse: SettingParser<URL>['parse'] = (text) => {
+    const parsed = url(DEFAULT_ORIGIN).parse(text);
+    if (parsed.kind === 'invalid') return parsed;
+    const { protocol, hostname, href, origin } = parsed.value;
+    if (protocol === 'http:' && [LOOPBACK, 'localhost'].includes(hostname)) return local.parse(text);
+    if (protocol === 'http:') {
+      const problem = `is not on this machine; prompts and keys leave it only over TLS: write https://HOST:PORT, or ${local.hint}`;
+      return { kind: 'invalid', problem };
+    }
+    return href === `${origin}/`
+      ? parsed
+      : { kind: 'invalid', problem: `has a path; write ${origin}, and the name as --agent` };
+  };
+  return { ...local, hint: `${local.hint}, or https://HOST:PORT of a team server`, parse };
+}
