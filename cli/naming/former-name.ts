@@ -1,0 +1,165 @@
+// Earlier versions named an agent after its interpreter. That name stays while a policy, a stop or saved usage has it.
+
+import { statSync } from 'node:fs';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
+import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
+import { getView } from '../../lib/admin/view-client.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import { listAgentUse } from '../../sidecar/state/agent-use.ts';
+import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
+import { toShellWord } from '../command/shell-word.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import type { HistorySource } from '../history/history-source.ts';
+import { createPolicyDirectory } from '../policy/policy-directory.ts';
+import { readFiles } from '../policy/policy-files.ts';
+import { createProcessParser } from '../policy-process/process-parser.ts';
+import { probeStateFolder } from '../serve/state-probe.ts';
+import { isRecorded, type NameChange, recordChange } from './name-change.ts';
+
+export type NamingSettings = Pick<SidecarSettings, 'agent' | 'policies' | 'control' | 'state'> & {
+  readonly join: URL | undefined;
+};
+
+export type ChosenName =
+  /** `note`: one line if the old name stays, else ''. */
+  | { readonly kind: 'chosen'; readonly agent: string; readonly note: string }
+  | { readonly kind: 'none'; readonly problems: readonly string[] };
+
+/** `rule`: something that the user must edit, such as `the policy default/team`. `unknown`: it cannot be found out. */
+type NameHolder =
+  | { readonly kind: 'rule'; readonly what: string }
+  | { readonly kind: 'use' }
+  | { readonly kind: 'unknown' };
+
+/** Where a sidecar of this process would look. */
+type NamePlaces = {
+  readonly policies: readonly string[];
+  readonly stopFolder: string | undefined;
+  readonly useFolder: string | undefined;
+};
+
+/** Every field that `namesAgent` reads is below one of these. Other files are not parsed twice. */
+const NAMING_FIELDS = /agents["']?\s*:|stops|when|selector/;
+
+const A_STOP: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
+
+/** Loaded late: only the first run of a script and a joined run read the history. */
+const loadHistory = () => import('../history/history-source.ts');
+
+/** Chooses the new name, unless the former one is in use. Never rejects: if that is unknown, the former name stays. */
+export async function keepNameInUse(
+  change: NameChange,
+  settings: NamingSettings,
+  env: NodeJS.ProcessEnv,
+): Promise<ChosenName> {
+  const { from, to } = change;
+  const isOwn = settings.join === undefined && settings.control === undefined && settings.state !== NO_STATE;
+  const useFolder = isOwn ? (settings.state ?? userStateFolder(env)) : undefined;
+  const hang = await probeStateFolder(useFolder);
+  if (hang !== undefined) return { kind: 'none', problems: [hang] };
+  const holder = await findHolder(change, settings, { stopFolder: userStateFolder(env), useFolder }).catch(
+    (): NameHolder => ({ kind: 'unknown' }),
+  );
+  if (holder !== undefined)
+    return { kind: 'chosen', agent: from, note: describeSaved(change, holder, settings) };
+  try {
+    if (useFolder !== undefined) recordChange(useFolder, change, 'named');
+  } catch {
+    // Then no use can be saved there either, which the sidecar reports.
+  }
+  return { kind: 'chosen', agent: to, note: '' };
+}
+
+async function findHolder(
+  change: NameChange,
+  { join, control, policies = [] }: NamingSettings,
+  folders: { readonly stopFolder: string | undefined; readonly useFolder: string | undefined },
+): Promise<NameHolder | undefined> {
+  if (join !== undefined) return findJoinedHolder(join, change);
+  // A sidecar must start without a replica, so the name cannot depend on what a replica has.
+  return control === undefined ? findOwnHolder({ policies, ...folders }, change) : { kind: 'unknown' };
+}
+
+function describeSaved(
+  { from, to }: NameChange,
+  holder: NameHolder,
+  { join, state }: NamingSettings,
+): string {
+  const start = `flyball: this agent stays "${from}", because`;
+  const goal = `To call it "${to}" without losing what was spent,`;
+  if (holder.kind === 'unknown')
+    return `${start} policies or budgets that cannot be looked at may have that name. ${goal} add --agent ${to} when its budgets begin a new period\n`;
+  const command = `flyball rename ${from} ${to}`;
+  const own = state === undefined ? command : `${command} --state ${toShellWord(state)}`;
+  const rename = join === undefined ? own : `${command} --state DIR while flyball serve is stopped`;
+  const steps = [
+    ...(holder.kind === 'rule' ? [`add "${to}" there`] : []),
+    ...(holder.kind === 'rule' || join !== undefined ? [`give --agent ${to}`] : []),
+    ...(state === NO_STATE ? [] : [`run: ${rename}`]),
+  ];
+  const cause = holder.kind === 'rule' ? holder.what : 'its saved use';
+  return `${start} ${cause} has that name. ${goal} ${steps.join(', ')}\n`;
+}
+
+/** Rejects if a place cannot be read. */
+async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<NameHolder | undefined> {
+  const { policies, stopFolder, useFolder } = places;
+  // A stop file that cannot be read stops nobody.
+  const actions = stopFolder === undefined ? [] : await new StopFile(stopFolder).read().catch(() => []);
+  const stops = replay(actions);
+  const isOldStopped = isStopped(stops, change.from);
+  const hasOwnName = useFolder !== undefined && isRecorded(useFolder, change, 'named');
+  // The old name would end the script's stop.
+  if (hasOwnName && !isOldStopped && isStopped(stops, change.to)) return undefined;
+  const policy = await findPolicy(policies, change.from);
+  if (policy !== undefined) return policy;
+  if (isOldStopped) return A_STOP;
+  if (useFolder === undefined || hasOwnName) return undefined;
+  const { folderHistory } = await loadHistory();
+  const isUsed =
+    listAgentUse(useFolder, change.from).length > 0 ||
+    (await hasCalls(folderHistory(useFolder), change.from));
+  return isUsed ? { kind: 'use' } : undefined;
+}
+
+/** Asks the `flyball serve` at this address. Rejects if it has no history. */
+async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<NameHolder | undefined> {
+  const [old, wanted, stops] = await Promise.all([
+    getView(new URL(`/@${from}`, base), '/v1/about'),
+    getView(new URL(`/@${to}`, base), '/v1/about'),
+    getView(base, '/v1/stops'),
+  ]);
+  if (old.kind === 'rejected' && old.status === 401) return undefined;
+  if (wanted.kind === 'rejected') return { kind: 'rule', what: '--agents of flyball serve' };
+  const isNamed = old.kind === 'answered' ? mapOf(old.body).isNamedByPolicy : undefined;
+  if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
+  const { sidecarHistory } = await loadHistory();
+  const [actions, history] = [parseActions(stops.body), sidecarHistory(base)];
+  if (isStopped(actions, from)) return A_STOP;
+  if (isStopped(actions, to) && (await hasCalls(history, to))) return undefined;
+  if (isNamed) return { kind: 'rule', what: 'a policy of flyball serve' };
+  return (await hasCalls(history, from)) && !(await hasCalls(history, to)) ? { kind: 'use' } : undefined;
+}
+
+async function findPolicy(paths: readonly string[], agent: string): Promise<NameHolder | undefined> {
+  // A pipe can be read only once, and the sidecar needs it.
+  if (paths.map((path) => statSync(path)).some((found) => !found.isFile() && !found.isDirectory()))
+    return { kind: 'unknown' };
+  const { files } = await readFiles(paths);
+  if (!files.some(({ text }) => NAMING_FIELDS.test(text))) return undefined;
+  const load = await createPolicyDirectory(paths, createProcessParser()).load();
+  if (load.kind === 'broken') return { kind: 'unknown' };
+  const policy = load.policies.find((each) => namesAgent(each, agent));
+  return policy && { kind: 'rule', what: `the policy ${policyLabel(policy)}` };
+}
+
+function isStopped(stops: readonly StopAction[], agent: string): boolean {
+  return activeAt(stops, Date.now()).some(({ target }) => stopsAgent(target, agent));
+}
+
+async function hasCalls(history: HistorySource, agent: string): Promise<boolean> {
+  const rows = await history.query({ fromMs: 0, toMs: Date.now() + 1, by: [], where: { agent: [agent] } });
+  return rows.length > 0;
+}
