@@ -1,6 +1,6 @@
 // Budgets with `tellModelAtPercent`, through real sidecars. The provider rejects a history whose prefix has changed.
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { call, say, think } from '../../../../examples/provider/script/script.ts';
 import { createFolder } from '../../../folder.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
@@ -215,6 +215,18 @@ describe('conversations', () => {
     agent.say('Continue.');
     expect(await agent.run()).toEqual({ state: 'finished', outcomes: ['resumed', NONE, 'told', NONE] });
     expect(findCacheMisses(governed.provider.exchanges)).toEqual([]);
+  });
+
+  it('a new period withdraws the note, and the model is told again at its end', async () => {
+    vi.useFakeTimers({ now: Date.UTC(2030, 0, 1, 12), toFake: ['Date'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const governed = await startWith(budgetOf('Requests', 10, 60).replace('Total', 'Day'));
+    const agent = new Agent(governed, 'anthropic', THINKING);
+    await agent.run();
+    vi.setSystemTime(Date.UTC(2030, 0, 2, 12));
+    agent.say('Continue.');
+    const { state, outcomes } = await agent.run();
+    expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['resumed', 'told']]);
   });
 
   it('a call that waits for a top-up withdraws the note when it is sent', async () => {

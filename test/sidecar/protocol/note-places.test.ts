@@ -1,0 +1,48 @@
+// Kept notes in the APIs that the mock provider lacks. The others are in steps/budget-notes/.
+
+import { expect, it } from 'vitest';
+import { turns as converse } from '../../../sidecar/protocol/bedrock/converse/turns.ts';
+import { findPlaces, placeAt } from '../../../sidecar/protocol/turns/note-places.ts';
+import { NoteWriter } from '../../../sidecar/protocol/turns/note-writer.ts';
+import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
+import { turns as vercel } from '../../../sidecar/protocol/vercel/language-model/turns.ts';
+
+function toWriter(dialect: TurnDialect, field: string, items: readonly object[]): NoteWriter {
+  const body = JSON.stringify({ [field]: items });
+  const texts = items.map((item) => JSON.stringify(item));
+  const bounds = texts.flatMap((text) => [body.indexOf(text), body.indexOf(text) + text.length]);
+  return new NoteWriter(Buffer.from(body), dialect, bounds);
+}
+
+it.each([
+  {
+    field: 'messages',
+    dialect: converse,
+    toTurn: (toolUseId: string) => [
+      { role: 'assistant', content: [{ reasoningContent: {} }, { toolUse: { toolUseId, name: 'work' } }] },
+      { role: 'user', content: [{ toolResult: { toolUseId, content: [{ text: 'ok' }] } }] },
+    ],
+  },
+  {
+    field: 'prompt',
+    dialect: vercel,
+    toTurn: (toolCallId: string) => [
+      { role: 'assistant', content: [{ type: 'reasoning' }, { type: 'tool-call', toolCallId }] },
+      { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
+    ],
+  },
+])('a longer history in $field starts with the noted one, also under reasoning', ({
+  field,
+  dialect,
+  toTurn,
+}) => {
+  const first = toWriter(dialect, field, toTurn('a'));
+  const later = toWriter(dialect, field, [...toTurn('a'), ...toTurn('b')]);
+  expect(findPlaces(first)?.reply).toEqual({ at: 1, digest: placeAt(later, 1)?.digest });
+  expect(placeAt(toWriter(dialect, field, toTurn('c')), 1)).not.toEqual(placeAt(first, 1));
+  expect(first.inspect(1)).toEqual({ isAccepted: true, isSigned: true });
+  const notes = { kept: [{ at: 1, text: 'Finish.' }], transient: undefined };
+  const prefix = String(first.write(notes)).slice(0, -2);
+  expect(prefix).toContain('[Flyball] Finish.');
+  expect(String(later.write(notes)).slice(0, prefix.length)).toBe(prefix);
+});
