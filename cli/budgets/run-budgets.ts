@@ -27,6 +27,11 @@ export function createUniquePodName(): string {
   return `${hostname()}:pid-${process.pid}-${randomBytes(4).toString('hex')}`;
 }
 
+/** Whether this budget ends with its run. */
+export function isOfRun(record: UseRecord): boolean {
+  return runOfBudget(record) !== undefined;
+}
+
 /** Whether this is the budget of a run whose process no longer exists on this machine. */
 export function isOfEndedRun(record: UseRecord): boolean {
   const run = runOfBudget(record);

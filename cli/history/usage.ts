@@ -14,7 +14,7 @@ import { isRunning, listUse } from '../../sidecar/state/use-list.ts';
 import { createActionId, describeAmbiguity } from '../budgets/budget-actions.ts';
 import { describeFailure } from '../budgets/budget-words.ts';
 import { actOnFolder } from '../budgets/machine-budgets.ts';
-import { isOfEndedRun } from '../budgets/run-budgets.ts';
+import { isOfEndedRun, isOfRun } from '../budgets/run-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
@@ -137,7 +137,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   const budgets = budgetsIn(folder).filter((record) => !isOfEndedRun(record));
   terminal.out(
     budgets.length === 0
-      ? `Nothing is used of any budget in ${folder}.\n`
+      ? `No saved budget has any usage in ${folder}.\n`
       : render(budgets, outStyle(terminal)),
   );
   const late =
@@ -195,7 +195,11 @@ function render(budgets: readonly UseRecord[], style: OutputStyle): string {
       unit === 'USD' ? toDollars(steps) : String(unit === undefined ? steps : toAmountOf(unit, steps));
     const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
     const endMs = idleEnd?.atMs ?? periodEndMs;
-    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'forever';
+    const until = Number.isFinite(endMs)
+      ? new Date(endMs).toISOString()
+      : isOfRun(record)
+        ? 'end of run'
+        : 'forever';
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
     return [label, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });

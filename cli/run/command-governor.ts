@@ -49,7 +49,7 @@ async function startOwn(wish: GovernorOptions, agent: string): Promise<CommandGo
   const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
   // With a JSON summary a program reads standard error, so no notes are printed.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
-  const notes = new LimitNotes(say, saved, state.budgetFlags);
+  const notes = new LimitNotes(say, saved, state.topUps);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     name: `flyball run of ${agent}`,

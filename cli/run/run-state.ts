@@ -1,20 +1,21 @@
 // Where a run's own sidecar keeps its budgets, and what the user needs to know about that.
 
 import type { Policy } from '../../core/policy/policy.ts';
-import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE } from '../command/state-folder.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
+import type { TopUpRoute } from '../serve/limit-notes.ts';
 import { hasBudget } from '../serve/policy-notes.ts';
 import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
 
 type RunState = {
   /** The user's state folder, or undefined with --state or --control, which decide where budgets are kept. */
   readonly budgets: BudgetFolder | undefined;
-  /** The flags that `flyball budget` needs for this run's budgets. Undefined if a control plane has them. */
-  readonly budgetFlags: string | undefined;
+  /** Undefined if a control plane has the budgets. */
+  readonly topUps: TopUpRoute | undefined;
   /** Deletes the budgets that end with this run. Call it after the sidecar has closed. */
   forgetBudgets(): Promise<void>;
   /** One sentence for each `flyball serve` whose spending the budgets of these policies do not count. */
@@ -22,12 +23,16 @@ type RunState = {
 };
 
 /** Chooses the place of a run's budgets. Touches no file. */
-export function runStateOf({ state, control, pod }: SidecarSettings, terminal: Terminal): RunState {
+export function runStateOf(
+  { state, control, pod, confirmation }: StandaloneOptions['settings'],
+  terminal: Terminal,
+): RunState {
   const budgets = (state ?? control) === undefined ? sharedBudgetFolder(terminal, 'run') : undefined;
   const folder = state === NO_STATE ? undefined : (state ?? budgets?.path);
+  const canConfirm = confirmation !== 'code' || terminal.isErrOnScreen();
   return {
     budgets,
-    budgetFlags: control === undefined ? toBudgetFlags(state) : undefined,
+    topUps: control === undefined ? { flags: toBudgetFlags(state), canConfirm } : undefined,
     forgetBudgets: async () => {
       if (folder !== undefined && pod !== undefined)
         (await import('../budgets/run-budgets.ts')).forgetRunBudgets(folder, pod, Date.now());

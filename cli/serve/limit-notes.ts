@@ -24,11 +24,19 @@ const MIN_HOLD_MS = 1_000;
 
 const MAX_COMMAND = 1_024;
 
+/** How `flyball budget` reaches the budgets of a run. */
+export type TopUpRoute = {
+  /** The flags with which it finds them. */
+  readonly flags: string;
+  /** False if the run accepts no confirmation code, so that a top-up must wait for its end. */
+  readonly canConfirm: boolean;
+};
+
 /** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
   readonly #saved: SavedDecisions;
-  readonly #budgetFlags: string | undefined;
+  readonly #topUps: TopUpRoute | undefined;
   /** When each limit was last reported. */
   readonly #namedAtMs = new Map<string, number>();
   /** When each restricted tool was last reported. Entries expire after a minute. */
@@ -37,9 +45,9 @@ export class LimitNotes {
   readonly #namedModels = new Set<string>();
   readonly #namedNotes = new Set<string>();
 
-  /** With `budgetFlags`, `flyball budget` finds this run's budgets. Without them, no top-up is suggested. */
-  constructor(say: (text: string) => void, saved: SavedDecisions, budgetFlags?: string) {
-    this.#budgetFlags = budgetFlags;
+  /** Without `topUps`, no top-up is suggested. */
+  constructor(say: (text: string) => void, saved: SavedDecisions, topUps?: TopUpRoute) {
+    this.#topUps = topUps;
     this.#say = say;
     this.#saved = saved;
   }
@@ -58,9 +66,11 @@ export class LimitNotes {
   }
 
   #suggestTopUp(call: LimitedCall): void {
-    if (call.budgetKey === undefined || this.#budgetFlags === undefined) return;
-    const command = `flyball budget add ${causeOf(call)} AMOUNT${toKeyFlags(call.budgetKey)}${this.#budgetFlags}`;
-    const when = 'pod' in call.budgetKey ? ' while this run lasts' : '';
+    if (call.budgetKey === undefined || this.#topUps === undefined) return;
+    const endsWithRun = 'pod' in call.budgetKey;
+    if (endsWithRun && !this.#topUps.canConfirm) return;
+    const command = `flyball budget add ${causeOf(call)} AMOUNT${toKeyFlags(call.budgetKey)}${this.#topUps.flags}`;
+    const when = endsWithRun ? ' while this run lasts' : '';
     this.#say(`flyball: to allow more${when}: ${toPrintable(command, MAX_COMMAND)}\n`);
   }
 

@@ -43,7 +43,7 @@ const type = (line: string, input = '') => flyball(line.split(' '), { env, input
 it('--budget caps each run, is explained, and leaves no record', async () => {
   const first = await run(`--budget ${TWO_CALLS}`);
   expect(first.out).toBe('200 200 429\n');
-  expect(first.err).not.toMatch(/no policy|warning/);
+  expect(first.err).not.toMatch(/no policy|warning|to allow more/);
   const [, id] = /denied by command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
   expect((await type('explain')).out).toMatch(new RegExp(`^${id} .*run-budget: ${TWO_CALLS} USD`, 's'));
   expect(listUse(folder.pathOf('flyball'))).toEqual([]);
