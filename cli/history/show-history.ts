@@ -76,6 +76,7 @@ export async function showHistory(
       rows.length === 0
         ? toNothing(source, time)
         : [toTable(rows, request, time, style), ...notes.map((line) => `${line}\n`)].join(''),
+      'prose',
     );
     const jobs = await findOpenJobs(source, query, terminal);
     if (jobs.length > 0) terminal.out(describeOpenJobs(jobs, style));

@@ -145,7 +145,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   if (late !== '') terminal.out(late);
   if (settings.reset !== undefined) return EXIT.ok;
   await describeRecentSpending(folderHistory(folder), readNow(), outStyle(terminal)).then(
-    (table) => terminal.out(table),
+    (table) => terminal.out(table, 'prose'),
     (error: unknown) =>
       terminal.err(`flyball: warning: cannot show recent spending: ${toProblem(error).message}\n`),
   );

@@ -28,7 +28,10 @@ export class CallHistory {
   readonly #agents = new Map<string, Agent>();
   readonly #toColumns = rememberLast((keys: CallKeys) => toColumns(toRecordedValues(keys)));
 
-  /** The sums omit calls that are forwarded to `recordingUpstreams`, which would otherwise be counted twice. */
+  /**
+   * Of a call that is forwarded to one of `recordingUpstreams`, the sums have only what that sidecar cannot know, such as
+   * a hold. The rest would be counted twice.
+   */
   constructor(namespace: string, recordingUpstreams: ReadonlySet<string> = new Set()) {
     this.#namespace = namespace;
     this.#recordingUpstreams = recordingUpstreams;
@@ -36,13 +39,12 @@ export class CallHistory {
 
   decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
     const { call, denial, waited } = decided;
-    const amounts = denial ? this.#amountsOf(call, wallMs) : this.#forwardedAmountsOf(call, wallMs);
-    const agent = this.#agentOf(call.agent);
+    const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
     if (denial !== undefined) amounts.denied += 1;
     else if (call.isFromModel) amounts.askedTools += 1;
     else {
-      amounts.calls += 1;
+      amounts.calls += this.#recordingUpstreams.has(call.upstream) ? 0 : 1;
       amounts.held += waited.heldMs > 0 ? 1 : 0;
       agent.lastAllowedMs = wallMs;
     }
@@ -67,7 +69,7 @@ export class CallHistory {
 
   /** Marks this much of the settled spend as lost to cache misses. */
   lostToCache(call: Call, micros: number, wallMs: number): void {
-    this.#amountsOf(call, wallMs).cacheLostMicros += micros;
+    this.#forwardedAmountsOf(call, wallMs).cacheLostMicros += micros;
   }
 
   /** Undefined for an agent that has made no call. */

@@ -1,11 +1,11 @@
 // What a user without a policy file learns about the prompt cache, from `flyball run` and `flyball usage`.
 
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { toDollars } from '../../../cli/terminal/dollars.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder } from '../../folder.ts';
 import { middayZone } from '../../midday-zone.ts';
-import { flyball, nodeCommand } from '../flyball.ts';
+import { FLYBALL, flyball, nodeCommand } from '../flyball.ts';
 
 /** The provider reads only the first 5,000 tokens of each prompt from its cache. */
 const AGENT = `const messages = [{role: 'user', content: 'Read the files. '.repeat(5_000)}];
@@ -49,6 +49,20 @@ it('the summary and both tables of usage show the share of cached input, and the
   expect(JSON.parse(await usage('--json')).total).toMatchObject({
     cacheReadTokens: provider.meter.total().cacheReadTokens,
     cacheUnknownTokens: 0,
+    cacheLostMicros: expect.closeTo(162_000, -4),
+  });
+});
+
+it('a run inside a run records each call and its loss once', async () => {
+  const mock = await createProvider({ behaviour: { cacheReadTokens: 5_000 } });
+  onTestFinished(() => mock.close());
+  const own = { ...env, XDG_STATE_HOME: folder.pathOf('nested'), ANTHROPIC_BASE_URL: mock.anthropicBaseUrl };
+  const run = ['run', '--port', '0', '--health-port', '0', '--'];
+  await flyball([...run, FLYBALL, ...run, ...nodeCommand(AGENT)], { env: own });
+  const { out } = await flyball(['usage', '--since', 'today', '--json'], { env: own });
+  expect(JSON.parse(out).total).toMatchObject({
+    calls: 5,
+    spendMicros: mock.meter.total().costMicros,
     cacheLostMicros: expect.closeTo(162_000, -4),
   });
 });

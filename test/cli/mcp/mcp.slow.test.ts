@@ -162,7 +162,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
     const end = await runWith(policyOf([budget('calls', 9)]), policyOf([budget('calls', 2)]), [
       toolCall('a'),
     ]);
-    expect(end).toMatchObject({ code: 125, out: '', err: expect.stringMatching(/test calls.*--state DIR/) });
+    expect(end).toMatchObject({ code: 125, out: '', err: expect.stringMatching(/test\/calls.*--state DIR/) });
   });
 });
 
