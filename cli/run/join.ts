@@ -65,7 +65,8 @@ export async function join(
   }
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
-    const fix = 'start one with flyball serve --policies PATH, or write https:// for a team server';
+    const fix =
+      'start one with flyball serve --policies PATH or as a service, or write https:// for a team server';
     return rejected(`no flyball answers at ${server.origin}; ${fix}`);
   }
   if (about.flyball !== version) {

@@ -19,6 +19,7 @@ import { ENVIRONMENT_CHECKS } from './environment-checks.ts';
 import { FILE_CHECKS, stateFolderOf } from './file-checks.ts';
 import type { Laptop } from './laptop.ts';
 import { SERVER_CHECKS } from './server-checks.ts';
+import { findService } from './service.ts';
 
 const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS];
 
@@ -92,15 +93,18 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
 async function look(invocation: DoctorInvocation): Promise<Laptop> {
   const { settings, version, terminal } = invocation;
   const { env } = terminal;
-  const paths = settings.policies ?? (existsSync(USUAL_POLICIES) ? [USUAL_POLICIES] : undefined);
+  const hang = await probeStateFolder(stateFolderOf({ settings, env }));
+  const service = settings.policies === undefined && hang === undefined ? findService(env) : undefined;
+  const usual = [USUAL_POLICIES, service?.policies].find((path) => path !== undefined && existsSync(path));
+  const paths = settings.policies ?? (usual === undefined ? undefined : [usual]);
   return {
     settings,
     env,
     version,
-    join: settings.join,
+    join: settings.join ?? service?.origin,
     mayConnect: settings.connect,
     policies: paths && { paths, load: await readPolicyFiles(paths) },
-    hang: await probeStateFolder(stateFolderOf({ settings, env })),
+    hang,
     tryJoin: (server) => tryJoin(server, invocation).catch((error) => [toProblem(error).message]),
   };
 }

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { THIS_MACHINE } from '../../../lib/admin/view-client.ts';
 import { toProxyUrl } from '../../../lib/runtime/outbound/egress.ts';
 import { readTextFileSync } from '../../../lib/runtime/text-file.ts';
+import { isSidecarAt } from '../../../sidecar/upstream/forwarding-loop.ts';
 import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { describeUnclearProviders, overriddenProviders, ownUpstreams } from '../../serve/environment.ts';
@@ -70,7 +71,9 @@ export function readCertificates(file: string | undefined): X509Certificate[] {
 }
 
 function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
-  return [...usedUpstreams(laptop)].flatMap(([name, { protocol, hostname, host, pathname }]) => {
+  return [...usedUpstreams(laptop)].flatMap(([name, url]) => {
+    if (laptop.join !== undefined && isSidecarAt(url, Number(laptop.join.port))) return [];
+    const { protocol, hostname, host, pathname } = url;
     const where = `the base URL of ${name}`;
     const isHere = THIS_MACHINE.test(hostname);
     if (isHere && pathname.includes('/@')) {

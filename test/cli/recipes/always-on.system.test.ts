@@ -32,7 +32,6 @@ it('a user service governs terminals and an editor, accepts only the saved code,
       CONFIGURE,
       'echo FLYBALL_UPSTREAMS=bank=http://127.0.0.1:9000 >> ~/.config/flyball/service.env',
       scriptOf('docs/guides/recipes.md#on-linux'),
-      READY,
       'in_terminal() { (. ~/.bashrc; "$@"); }',
       'in_terminal python agent.py terminal',
       // The service manager now has the base URLs. It passes them to an editor, and to the service itself.
@@ -63,6 +62,38 @@ it('a user service governs terminals and an editor, accepts only the saved code,
   expect(stdout).toMatch(/no approval without the code\n.* has approved .*\npayment 404\n/s);
   expect(stdout).toContain('"model":"gpt-5","calls":3,');
   expect(stdout).toContain('nothing listens\nno variables\nleft: .\n');
+});
+
+it('the doctor finds nothing beside a healthy service, and reports an invalid policy and a service that is down', async () => {
+  const doctor = `(. ~/.bashrc; flyball doctor | grep -v prices-old | cut -d: -f1); echo ---`;
+  const { stdout } = await runOnLaptop([
+    LOG_IN,
+    CONFIGURE,
+    scriptOf('docs/guides/recipes.md#on-linux'),
+    doctor,
+    'sed -i s/period/peroid/ ~/.config/flyball/policies/limits.yaml',
+    doctor,
+    'systemctl --user restart flyball || echo "the start failed"',
+    doctor,
+  ]);
+  expect(stdout).toMatch(
+    /^---\n(error policy-invalid\n)+---\nthe start failed\n(error policy-invalid\n)+error join-fails\n---\n$/,
+  );
+});
+
+it('running the recipe again replaces the code', async () => {
+  const install = [CONFIGURE, scriptOf('docs/guides/recipes.md#on-linux')];
+  const { stdout } = await runOnLaptop([
+    LOG_IN,
+    ...install,
+    // An interactive shell continues after `init` has declined to overwrite the policy.
+    'mv /run/code /run/old; . ~/.bashrc; set +e; trap - ERR',
+    CONFIGURE.replace(/^start_mock.*/, '').replace(/export .*/, ''),
+    scriptOf('docs/guides/recipes.md#on-linux'),
+    'python agent.py; grep -c flyball ~/.bashrc',
+    'for code in old code; do flyball budget add daily-budget 2 < /run/$code > /dev/null; echo $code $?; done',
+  ]);
+  expect(stdout).toBe('agent 200\n1\nold 125\ncode 0\n');
 });
 
 /** Reads the property list as launchd would, and starts its program. */

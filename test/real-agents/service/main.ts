@@ -49,7 +49,6 @@ const { stdout } = await runOnLaptop(
     `(${scriptOf('docs/guides/recipes.md#always-on')}) | sed -n 's/^Your confirmation code: //p' > /run/code`,
     START_PROVIDERS,
     scriptOf('docs/guides/recipes.md#on-linux'),
-    'wait_for http://127.0.0.1:15584; systemctl --user daemon-reload',
     scriptOf('docs/guides/recipes.md#openclaw-as-a-service'),
     ASK,
     'ask; flyball stop --agent openclaw; ask; flyball resume --agent openclaw < /run/code',
