@@ -29,6 +29,9 @@ const ROW_MASK = MAX_ROWS - 1;
 
 const INITIAL_ROWS = 64;
 
+/** Building an index of the rows by bucket costs about as much as this many scans. */
+const SCANS_PER_INDEX = 16;
+
 /** What a running call was charged beyond its reservation, by position in the chain. */
 export type TopUpCharges = {
   readonly amounts: Float64Array;
@@ -51,6 +54,8 @@ export class ReservationTable {
   readonly #releasedMarks: (number | undefined)[] = [];
   readonly #free: ReservationRow[] = [];
   #changes = 0;
+  /** The scans since `changes` last rose, and the index that replaces further ones. */
+  #scanned: { readonly changes: number; scans: number; index?: Map<Slot, ReservationRow[]> } | undefined;
 
   /** A counter that rises whenever a reservation is opened, reports use or ends. */
   get changes(): number {
@@ -184,8 +189,18 @@ export class ReservationTable {
     this.#deadlineMs[row] = nowMs + ttlMs;
   }
 
-  /** Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain. */
+  /**
+   * Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain.
+   * Doing so for all buckets, as a listing does, takes linear time.
+   */
   forEachAt(slot: Slot, visit: (row: ReservationRow, at: number) => void): void {
+    if (this.#scanned?.changes !== this.#changes) this.#scanned = { changes: this.#changes, scans: 0 };
+    if (++this.#scanned.scans > SCANS_PER_INDEX) {
+      this.#scanned.index ??= this.#indexRows();
+      for (const row of this.#scanned.index.get(slot) ?? [])
+        visit(row, this.chainOf(row).slots.indexOf(slot));
+      return;
+    }
     for (let row = 0; row < this.#chains.length; row++) {
       const at = this.#chains[row]?.slots.indexOf(slot) ?? -1;
       if (at >= 0) visit(row, at);
@@ -197,6 +212,17 @@ export class ReservationTable {
     return this.#chains.flatMap((chain, row) =>
       chain !== undefined && (this.#deadlineMs[row] as number) <= nowMs ? [this.idOf(row)] : [],
     );
+  }
+
+  #indexRows(): Map<Slot, ReservationRow[]> {
+    const index = new Map<Slot, ReservationRow[]>();
+    this.#chains.forEach((chain, row) => {
+      for (const slot of chain?.slots ?? []) {
+        const rows = index.getOrInsert(slot, []);
+        if (rows.at(-1) !== row) rows.push(row);
+      }
+    });
+    return index;
   }
 
   #newRow(cost: CallCost): ReservationRow {

@@ -77,7 +77,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** As of the last `setWallClock`. */
   readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
     this.#clock;
-  readonly standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
+  readonly standings = new Standings(this.#buckets, {
+    returnableOf: (slot) => this.#engine.returnableOf(slot),
+    isResumed: (slot) => this.durable?.isResumed(slot) === true,
+  });
   /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
   /** Undefined if no use is saved. What is `due` must be saved, atomically, before an allowed call is sent. */

@@ -68,6 +68,8 @@ export type DueUse = {
 
 type TrackedBucket = {
   readonly name: BucketName;
+  /** True if the bucket began with saved use. */
+  isResumed: boolean;
   /** The saved use, if any. */
   saved: SavedUse | undefined;
   /** The saved amount that this process's open calls may refund. */
@@ -131,7 +133,7 @@ export class DurableUse {
     this.#names.set(slot, name);
     const isShared = this.#sharing !== undefined;
     if (isShared ? !this.#buckets.isBudget(slot) : !isDurable(shapeOf(this.#buckets, slot))) return;
-    this.#tracked.set(slot, { name, saved, held: undefined });
+    this.#tracked.set(slot, { name, isResumed: saved !== undefined, saved, held: undefined });
     if (saved === undefined || this.#isMoved(slot, saved)) this.#touched.add(slot);
     if (!isShared) return;
     this.#unknown.add(slot);
@@ -233,6 +235,11 @@ export class DurableUse {
     return this.#tracked.get(slot)?.saved;
   }
 
+  /** True if the bucket began with use that was saved earlier, or by another process. */
+  isResumed(slot: Slot): boolean {
+    return this.#tracked.get(slot)?.isResumed === true;
+  }
+
   /** True if everything that other processes have done to this bucket is known. */
   isUpToDate(slot: Slot): boolean {
     return (
@@ -329,6 +336,7 @@ export class DurableUse {
     if (found === undefined) return false;
     const { saved, held, hasOwn } = found;
     const isNew = this.#unknown.delete(slot);
+    if (isNew && saved !== undefined) tracked.isResumed = true;
     const isReset = tracked.held !== undefined && !hasOwn;
     if (isReset) {
       restartBudget(this.#buckets, slot, nowMs);

@@ -1,7 +1,8 @@
 // Measures how fast budgets are being spent, from samples of their usage. The process that keeps a budget samples it,
 // whether or not anybody looks at the web UI.
 
-import { type LimitEntry, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import { type LimitsSource, type Selection, selectMostUsed, toKeyView } from '../view/limit-view.ts';
 import type { KeyStanding } from '../view/standing.ts';
 import type { PageLimit, PageLimits } from './page-source.ts';
 
@@ -13,45 +14,61 @@ const TREND_MS = 15 * MINUTE_MS;
 
 type Sample = { readonly atMs: number; readonly spent: number };
 
-/** Keeps 15 minutes of samples for the keys that a view shows, which bounds its memory. */
+/** Keeps 15 minutes of samples for the most used keys, which bounds its memory. Times are monotonic. */
 export class UseTrend {
   #samples = new Map<string, Sample[]>();
-  /** For each rule of which the last read saw every key: since when every read has. */
+  /** For each rule of which the last sample had every key: since when every sample has. */
   #completeSinceMs = new Map<string, number>();
-  #lastReadMs = 0;
+  #sampledMs = 0;
 
-  /** The most used limits, each budget with its pace. Call it at least every `SAMPLE_MS`, with monotonic time. */
+  /** Records the most used keys of these budgets. Call it every `SAMPLE_MS`. */
+  sample(budgets: readonly LimitRule[], { entries, omittedKeys }: Selection, nowMs: number): void {
+    const kept = new Map<string, Sample[]>();
+    for (const { rule, entry } of entries)
+      if (entry?.budget !== undefined)
+        kept.set(idOf(rule, entry), this.#samplesWith({ atMs: nowMs, spent: spentOf(entry) }, rule, entry));
+    const complete = omittedKeys === 0 ? budgets : [];
+    this.#completeSinceMs = new Map(complete.map(({ id }) => [id, this.#completeSinceMs.get(id) ?? nowMs]));
+    this.#samples = kept;
+    this.#sampledMs = nowMs;
+  }
+
+  /** The most used limits, each budget with its pace. */
   read(source: LimitsSource, nowMs: number): PageLimits {
     const { entries, omittedKeys } = selectMostUsed(source);
-    const kept = new Map<string, Sample[]>();
     const limits = entries.map((each): PageLimit => {
       const { rule, entry } = each;
       const view = { ...toKeyView(each), per: rule.per };
       if (entry?.budget === undefined) return view;
-      const id = JSON.stringify([rule.id, entry.trust, entry.verifiedUser, entry.key]);
       const now = { atMs: nowMs, spent: spentOf(entry) };
-      const samples = withSample(this.#samples.get(id) ?? this.#beforeFirstCall(each), now);
-      kept.set(id, samples);
+      const samples = this.#samplesWith(now, rule, entry);
       return { ...view, stepsPerMinute: paceOf(samples, now, entry.standing.remaining) };
     });
-    const complete = omittedKeys === 0 ? source.rules : [];
-    this.#completeSinceMs = new Map(complete.map(({ id }) => [id, this.#completeSinceMs.get(id) ?? nowMs]));
-    this.#samples = kept;
-    this.#lastReadMs = nowMs;
     return { limits, omittedKeys };
   }
 
-  /** A key that is new under a known rule had spent nothing. Of any other new key the past is unknown. */
-  #beforeFirstCall({ rule }: LimitEntry): Sample[] {
+  #samplesWith(now: Sample, rule: LimitRule, entry: KeyStanding): Sample[] {
+    return withSample(this.#samples.get(idOf(rule, entry)) ?? this.#beforeFirstCall(rule, entry), now);
+  }
+
+  /**
+   * A key that is new under a known rule had spent nothing, unless it comes with the usage of another process, of the
+   * shard's previous owner or of other clusters. Of any other new key the past is unknown.
+   */
+  #beforeFirstCall(rule: LimitRule, { budget }: KeyStanding): Sample[] {
     const sinceMs = this.#completeSinceMs.get(rule.id);
-    if (sinceMs === undefined) return [];
+    if (sinceMs === undefined || budget?.isResumed || rule.spansClusters) return [];
     const times = [
-      Math.max(sinceMs, this.#lastReadMs - TREND_MS),
-      this.#lastReadMs - MINUTE_MS,
-      this.#lastReadMs,
+      Math.max(sinceMs, this.#sampledMs - TREND_MS),
+      this.#sampledMs - MINUTE_MS,
+      this.#sampledMs,
     ];
     return times.filter((atMs) => atMs >= sinceMs).map((atMs) => ({ atMs, spent: 0 }));
   }
+}
+
+function idOf(rule: LimitRule, { trust, verifiedUser, key }: KeyStanding): string {
+  return JSON.stringify([rule.id, trust, verifiedUser, key]);
 }
 
 /** Leaves out what open calls may refund: one large reservation is not a runaway. */

@@ -70,23 +70,37 @@ export function toAllLimits(source: LimitsSource): MostUsed {
   return { limits: entries.map(toKeyView), omittedKeys };
 }
 
-/** The keys that a view shows, most used first. */
-export function selectMostUsed(source: LimitsSource): { entries: LimitEntry[]; omittedKeys: number } {
-  const entries: LimitEntry[] = [];
-  const used = (entry: KeyStanding | undefined): number => entry?.standing.usedPercent ?? -1;
-  let omittedKeys = 0;
-  const keepMostUsed = (): void => {
-    omittedKeys += entries.sort((a, b) => used(b.entry) - used(a.entry)).splice(MAX_KEYS).length;
-  };
-  for (const rule of source.rules) {
-    const before = entries.length + omittedKeys;
-    // There may be hundreds of thousands.
-    for (const entry of source.standingsByKey(rule))
-      if (entries.push({ rule, entry }) > 4 * MAX_KEYS) keepMostUsed();
-    if (entries.length + omittedKeys === before) entries.push({ rule, entry: undefined });
+/** The keys that a view shows, most used first, and the number of the others. */
+export type Selection = { readonly entries: readonly LimitEntry[]; readonly omittedKeys: number };
+
+/** Selects the most used of any number of keys, in bounded memory. */
+export class MostUsedKeys {
+  readonly #entries: LimitEntry[] = [];
+  #omittedKeys = 0;
+
+  add(entry: LimitEntry): void {
+    if (this.#entries.push(entry) > 4 * MAX_KEYS) this.select();
   }
-  keepMostUsed();
-  return { entries, omittedKeys };
+
+  select(): Selection {
+    const used = ({ entry }: LimitEntry): number => entry?.standing.usedPercent ?? -1;
+    this.#omittedKeys += this.#entries.sort((a, b) => used(b) - used(a)).splice(MAX_KEYS).length;
+    return { entries: this.#entries, omittedKeys: this.#omittedKeys };
+  }
+}
+
+/** The most used keys of all rules. */
+export function selectMostUsed(source: LimitsSource): Selection {
+  const keys = new MostUsedKeys();
+  for (const rule of source.rules) {
+    let hasKeys = false;
+    for (const entry of source.standingsByKey(rule)) {
+      keys.add({ rule, entry });
+      hasKeys = true;
+    }
+    if (!hasKeys) keys.add({ rule, entry: undefined });
+  }
+  return keys.select();
 }
 
 export function toKeyView({ rule, entry }: LimitEntry): KeyView {

@@ -2,6 +2,7 @@
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
+import { isSpending } from '../bucket/bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { WaitCauses } from '../denial/denial.ts';
@@ -41,6 +42,16 @@ type BudgetDetails = {
   readonly isUsedUp: boolean;
   /** The units that open calls may refund. They count as used. */
   readonly reserved: number;
+  /** True if the key came to this process with saved usage. */
+  readonly isResumed: boolean;
+};
+
+/** What the bucket table does not know of a bucket. */
+type BucketFacts = {
+  /** The units that open calls may refund. */
+  readonly returnableOf: (slot: Slot) => number;
+  /** True if it began with saved usage. */
+  readonly isResumed: (slot: Slot) => boolean;
 };
 
 /** The size of a budget, and the units that are left if open calls refund all that they may. */
@@ -57,7 +68,8 @@ export function toKeyByPart({ per }: LimitRule, key: readonly string[]): Record<
 /** Reads the status of the buckets in one table. */
 export class Standings {
   readonly #buckets: BucketTable;
-  readonly #returnableOf: (slot: Slot) => number;
+  readonly #returnableOf: BucketFacts['returnableOf'];
+  readonly #isResumed: BucketFacts['isResumed'];
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
@@ -69,10 +81,10 @@ export class Standings {
   /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
   readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
 
-  /** `returnableOf`: the units of a bucket that open calls may refund. */
-  constructor(buckets: BucketTable, returnableOf: (slot: Slot) => number) {
+  constructor(buckets: BucketTable, { returnableOf, isResumed }: BucketFacts) {
     this.#buckets = buckets;
     this.#returnableOf = returnableOf;
+    this.#isResumed = isResumed;
   }
 
   /** Sets how many units of this bucket other processes hold. Undefined: this process holds all of them. */
@@ -186,7 +198,8 @@ export class Standings {
     return {
       endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
       isUsedUp: denied?.endMs === endMs && remaining < denied.amount && usedPercent >= 50,
-      reserved: this.#returnableOf(slot),
+      reserved: isSpending(this.#buckets, slot) ? this.#returnableOf(slot) : 0,
+      isResumed: this.#isResumed(slot),
     };
   }
 

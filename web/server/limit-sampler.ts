@@ -1,10 +1,12 @@
 // Reads the limits of this process for the web UI, and samples its budgets in between, so that the first viewer
 // already gets a forecast.
 
+import { walkBudgets } from '../../core/notices/budget-keys.ts';
 import type { PageLimits } from '../../core/page/page-source.ts';
 import { SAMPLE_MS, UseTrend } from '../../core/page/use-trend.ts';
-import type { LimitsSource } from '../../core/view/limit-view.ts';
+import { type LimitsSource, MostUsedKeys } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { inSteps } from '../../lib/runtime/in-steps.ts';
 
 /** With hundreds of thousands of keys, samples are rarer, so that they take about a hundredth of the time. */
 const REST_PER_WORK = 99;
@@ -15,6 +17,7 @@ export class LimitSampler {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #trend = new UseTrend();
   #timer: NodeJS.Timeout | undefined;
+  #sampling: Generator<undefined, void> | undefined;
 
   constructor(source: LimitsSource, clock: Pick<Clock, 'nowMs'>) {
     this.#source = source;
@@ -27,13 +30,22 @@ export class LimitSampler {
 
   /** Samples now, and then periodically until `stop`. Does not keep the process alive. */
   start(): void {
-    const startMs = this.#clock.nowMs();
-    if (this.#source.rules.some(({ shape }) => shape.calendar !== undefined)) this.read();
-    const restMs = Math.max(SAMPLE_MS, REST_PER_WORK * (this.#clock.nowMs() - startMs));
-    this.#timer = setTimeout(() => this.start(), Math.min(restMs, MAX_REST_MS)).unref();
+    this.#sampling = this.#sample();
+    void inSteps(this.#sampling);
   }
 
   stop(): void {
     clearTimeout(this.#timer);
+    this.#sampling?.return();
+  }
+
+  *#sample(): Generator<undefined, void> {
+    const startMs = this.#clock.nowMs();
+    const budgets = this.#source.rules.filter(({ shape }) => shape.calendar !== undefined);
+    const keys = new MostUsedKeys();
+    yield* walkBudgets(this.#source, (rule) => (entry) => keys.add({ rule, entry }), budgets);
+    this.#trend.sample(budgets, keys.select(), startMs);
+    const restMs = Math.max(SAMPLE_MS, REST_PER_WORK * (this.#clock.nowMs() - startMs));
+    this.#timer = setTimeout(() => this.start(), Math.min(restMs, MAX_REST_MS)).unref();
   }
 }

@@ -5,7 +5,9 @@ import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { UseTrend } from '../../../core/page/use-trend.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import { selectMostUsed } from '../../../core/view/limit-view.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
 import { listUse } from '../../../sidecar/state/use-list.ts';
@@ -458,4 +460,21 @@ describe('a budget of several runs, under a clock that swings', () => {
     clock.advance(HOUR_MS);
     expect([spend(first), spend(second)]).toEqual([2, 0]);
   });
+});
+
+it('does not forecast a runaway from what another process spent before the first call of a key here', () => {
+  const rules = [ruleOf('day', budgetOf(100))];
+  const [here, other] = [new Process(rules), new Process(rules)];
+  const spend = (process: Process, amount: number, user: string): void => {
+    process.governor.settle(process.call(amount, user) ?? -1, amounts({ TotalTokens: amount }));
+  };
+  const trend = new UseTrend();
+  trend.sample(rules, selectMostUsed(here.governor.views), 0);
+  spend(other, 60, 'ada');
+  spend(here, 1, 'ada');
+  spend(here, 30, 'bob');
+  expect(trend.read(here.governor.views, 10_000).limits).toMatchObject([
+    { usedPercent: 61, stepsPerMinute: 0 },
+    { usedPercent: 30, stepsPerMinute: 30 },
+  ]);
 });

@@ -1,20 +1,25 @@
 // The pace of a real budget of 100,000 tokens a day, in virtual time. Nobody reads it before a test does.
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { UseRecord } from '../../../core/key/durable-use.ts';
+import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { KeyStanding } from '../../../core/view/standing.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { allowedOf, createDecider, tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { planned } from '../../core/decide/planned-sessions.ts';
 import { amounts, costOf } from '../../core/sample-rules.ts';
 
 const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
+const POLICY = '{limits: [{name: day, unit: TotalTokens, per: [agent], budget: {limit: 100k, period: Day}}]}';
 
-beforeEach(() => void vi.useFakeTimers({ now: 0 }));
+beforeEach(() => void vi.useFakeTimers({ now: 0, toFake: ['Date', 'setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
 
 function createBudget() {
-  const { rules } = planned(
-    '{limits: [{name: day, unit: TotalTokens, per: [agent], budget: {limit: 100k, period: Day}}]}',
-  );
+  const { rules } = planned(POLICY);
   const decider = createDecider(rules);
   decider.setWallClock(0, 23 * HOUR);
   const sampler = new LimitSampler(
@@ -82,11 +87,66 @@ it('counts a new key from zero, but not what was spent before sampling began', (
   expect([fresh.pace(), resumed.pace()]).toEqual([60_000, 0]);
 });
 
+it('does not take the saved usage of a shard that it wins later for a runaway', () => {
+  const { rules } = planned(POLICY);
+  const takeOver = (saved: readonly UseRecord[]) => {
+    const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
+    decider.setWallClock(0, 0);
+    decider.apply({ revision: 1, rules, tools: [] }, 0);
+    return decider;
+  };
+  const previous = takeOver([]);
+  const { reservation } = allowedOf(previous.decide(tokenRequest(60_000, 1), 0));
+  previous.settle(reservation, amounts({ TotalTokens: 60_000 }), 0);
+  let owner: typeof previous | undefined;
+  const standingsByKey = (rule: LimitRule) => owner?.standingsByKey(rule, Date.now()) ?? [];
+  const sampler = new LimitSampler({ revision: 1, rules, standingsByKey }, { nowMs: () => Date.now() });
+  sampler.start();
+  owner = takeOver(previous.durable?.exact(0).records ?? []);
+  vi.advanceTimersByTime(20 * SECOND);
+  expect(sampler.read().limits).toMatchObject([{ usedPercent: 60, stepsPerMinute: 0 }]);
+});
+
 it('follows a runaway into the next period', () => {
   const { spend, pace } = createCalmBudget();
   vi.advanceTimersByTime(39 * MINUTE);
   spend(500, 5 * SECOND, 26);
   expect(pace()).toBe(6_000);
+});
+
+/** A sampler of a rate and a budget with 10,000 keys each. `listed` has the limit of each key that it has read. */
+function createCrowd() {
+  const { rules } = planned(`{limits: [
+    {name: rate, unit: Requests, per: [agent], rates: [{limit: 5, window: 1h}]},
+    {name: day, unit: TotalTokens, per: [agent], budget: {limit: 100k, period: Day}}]}`);
+  const decider = createDecider(rules);
+  decider.setWallClock(0, 0);
+  decider.decide(tokenRequest(10, 1), 0);
+  const listed: string[] = [];
+  function* standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
+    for (const entry of decider.standingsByKey(rule, 0))
+      for (let key = 0; key < 10_000; key++) {
+        listed.push(rule.limit);
+        yield { ...entry, key: [`a${key}`] };
+      }
+  }
+  return { listed, sampler: new LimitSampler({ revision: 1, rules, standingsByKey }, { nowMs: () => 0 }) };
+}
+
+it('samples only budgets, and lets other work run in between', async () => {
+  const { listed, sampler } = createCrowd();
+  sampler.start();
+  expect(listed.length).toBe(KEYS_OF_STEP);
+  while (vi.getTimerCount() === 0) await nextTurn();
+  expect([listed.length, new Set(listed)]).toEqual([10_000, new Set(['day'])]);
+});
+
+it('leaves no timer behind if it is stopped during a sample', async () => {
+  const { listed, sampler } = createCrowd();
+  sampler.start();
+  sampler.stop();
+  for (let turn = 0; turn < 10; turn++) await nextTurn();
+  expect([listed.length, vi.getTimerCount()]).toEqual([KEYS_OF_STEP, 0]);
 });
 
 it('leaves no timer behind', () => {
