@@ -6,6 +6,7 @@ import { limitLabel } from '../../core/denial/denial.ts';
 const WHY_NOT: Readonly<Record<string, string>> = {
   shadow: 'the budget is in mode Shadow',
   'no-history': 'the request has no earlier response that a note could follow',
+  'too-long': 'the last turn of the conversation has too many messages',
   'not-accepted': 'the provider does not accept a note at this point of the conversation',
   'no-room': 'no room was left for another response; lower tellModelAtPercent',
 };

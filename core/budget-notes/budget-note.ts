@@ -29,10 +29,18 @@ export type ToldBudget = { readonly id: string; readonly left: number };
  * - resumed: the request has a note that withdraws the earlier one.
  * - shadow: the budget is in mode Shadow.
  * - no-history: the request has no earlier response followed by a user message or a tool result.
- * - not-accepted: the provider would reject the request with a note.
+ * - too-long: the last turn has too many items to read.
+ * - not-accepted: with a note, the provider would reject this request, or later ones of its conversation.
  * - no-room: a budget denied the call before the model was told.
  */
-export type NoteOutcome = 'told' | 'resumed' | 'shadow' | 'no-history' | 'not-accepted' | 'no-room';
+export type NoteOutcome =
+  | 'told'
+  | 'resumed'
+  | 'shadow'
+  | 'no-history'
+  | 'too-long'
+  | 'not-accepted'
+  | 'no-room';
 
 /** What became of a call's note, for the decision log. */
 export type BudgetNote = {

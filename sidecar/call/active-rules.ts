@@ -77,8 +77,8 @@ const UNSELECTED: Stop = {
 export class ActiveRules {
   /** An admission step judges tools whatever the rules say. Set before the first call. */
   hasToolStep = false;
-  /** Some conversation has a budget note, which its requests must repeat whatever the rules say. */
-  hasKeptNotes = false;
+  /** Whether some conversation has a budget note, which its requests must repeat whatever the rules say. */
+  hasKeptNotes = (): boolean => false;
   /** Set before the first call. */
   onClaimProblem: ClaimListener | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -115,7 +115,7 @@ export class ActiveRules {
 
   /** A model request may get a budget note, or need an earlier one repeated. */
   get writesBudgetNotes(): boolean {
-    return this.#policies.tellsModels || this.hasKeptNotes;
+    return this.#policies.tellsModels || this.hasKeptNotes();
   }
 
   /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */

@@ -4,12 +4,18 @@
 // into each later request, at the same place. A place follows an item of the caller, and is identified by its position and
 // a digest of the items from the response before it. If those change, the agent has broken the prefix itself.
 
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { type NoteWriter, roleOf } from './note-writer.ts';
 import { type ConversationPiece, textsOf } from './turn-dialect.ts';
+import { MAX_PIECES } from './turn-reader.ts';
 
 /** The history item that a note follows. */
-export type NotePlace = { readonly at: number; readonly digest: string };
+export type NotePlace = {
+  readonly at: number;
+  readonly digest: string;
+  /** The response before it has a signature or a call id, so no other conversation has this place. */
+  readonly isUnique: boolean;
+};
 
 /**
  * The places in the caller's last turn. `reply` follows the last tool result, or else the first message: some agents
@@ -20,7 +26,7 @@ export type TurnPlaces = { readonly reply: NotePlace; readonly end: NotePlace };
 /** Signatures tell apart responses that have the same text and no call ids. */
 const SIGNATURE = /(?<=ignature":\s?")[^"]*/g;
 
-/** Undefined unless the history ends with a reply to a response. */
+/** Undefined unless the history ends with a reply to a response. Its last turn must not be too long to read. */
 export function findPlaces(history: NoteWriter): TurnPlaces | undefined {
   const last = history.lastAt();
   let replyAt = last;
@@ -29,30 +35,59 @@ export function findPlaces(history: NoteWriter): TurnPlaces | undefined {
     if (roleOf(pieces) === 'caller') replyAt = at;
     if (roleOf(pieces) === 'model' || pieces.some(({ kind }) => kind === 'result')) break;
   }
-  const end = placeAt(history, last);
-  const reply = replyAt === last ? end : placeAt(history, replyAt);
+  const places = placesAt(history, [replyAt, last]);
+  const [reply, end] = [places.get(replyAt), places.get(last)];
   return reply && end && { reply, end };
 }
 
 /** Whether the caller's turn has no further item after this one, except system messages. */
 export function endsTurn(history: NoteWriter, at: number): boolean {
   let next = at + 1;
-  while (history.roleAt(next) === 'system') next += 1;
+  while (next - at < MAX_PIECES && history.roleAt(next) === 'system') next += 1;
   return history.roleAt(next) !== 'caller';
 }
 
-/** The place after this item. Undefined unless the item is the caller's, and follows a response. */
-export function placeAt(history: NoteWriter, at: number): NotePlace | undefined {
-  if (history.roleAt(at) !== 'caller') return undefined;
-  const digest = createHash('sha256');
-  for (let each = at; each >= 0; each -= 1) {
-    const pieces = history.piecesAt(each);
-    digest.update(JSON.stringify(pieces.map(toIdentity)));
-    if (roleOf(pieces) !== 'model') continue;
-    digest.update(`${at} ${history.bytesAt(each).toString().match(SIGNATURE)}`);
-    return { at, digest: digest.digest('base64url') };
+/**
+ * The places after the items at these positions. An item has one if it is the caller's, and follows a response within
+ * `MAX_PIECES` items. No item is read twice.
+ */
+export function placesAt(history: NoteWriter, positions: readonly number[]): Map<number, NotePlace> {
+  const places = new Map<number, NotePlace>();
+  let turn: OpenTurn | undefined;
+  let readAt = -1;
+  const existing = [...new Set(positions)].filter((at) => at < history.length);
+  for (const at of existing.sort((a, b) => a - b)) {
+    const items = readBack(history, at, Math.max(readAt, at - MAX_PIECES));
+    const [first = []] = items;
+    if (roleOf(first) === 'model') turn = openTurn(history, at + 1 - items.length, first);
+    readAt = at;
+    if (turn === undefined || at - turn.at >= MAX_PIECES) continue;
+    for (const pieces of items) turn.hash.update(JSON.stringify(pieces.map(toIdentity)));
+    if (roleOf(items.at(-1) ?? []) === 'caller')
+      places.set(at, { at, digest: turn.hash.copy().digest('base64url'), isUnique: turn.isUnique });
   }
-  return undefined;
+  return places;
+}
+
+/** The items up to `at`, from the last response on. Only those after `afterAt` are read. */
+function readBack(history: NoteWriter, at: number, afterAt: number): ConversationPiece[][] {
+  const items: ConversationPiece[][] = [];
+  for (let each = at; each > afterAt && roleOf(items[0] ?? []) !== 'model'; each -= 1)
+    items.unshift(history.piecesAt(each));
+  return items;
+}
+
+/** A response, and the hash of the items that have been read from it onward. */
+type OpenTurn = { readonly at: number; readonly hash: Hash; readonly isUnique: boolean };
+
+function openTurn(history: NoteWriter, at: number, pieces: readonly ConversationPiece[]): OpenTurn {
+  const signatures = history.bytesAt(at).toString().match(SIGNATURE);
+  const hasId = pieces.some((piece) => piece.kind === 'call' && piece.id !== '');
+  return {
+    at,
+    hash: createHash('sha256').update(`${at} ${signatures}`),
+    isUnique: hasId || signatures !== null,
+  };
 }
 
 /** What a client repeats unchanged, wherever it moves its cache markers. */

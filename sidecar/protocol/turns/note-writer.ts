@@ -29,6 +29,11 @@ export class NoteWriter {
     this.#bounds = bounds;
   }
 
+  /** The number of items. */
+  get length(): number {
+    return this.#bounds.length / 2;
+  }
+
   /** Whether the provider accepts a note after this item, and whether it signs reasoning together with the history. */
   inspect(at: number): { readonly isAccepted: boolean; readonly isSigned: boolean } {
     const request = mapOf(parseJson(this.#body));
@@ -54,7 +59,7 @@ export class NoteWriter {
 
   /** The last item before any system messages: Anthropic rejects a user message that follows one. */
   lastAt(): number {
-    let at = this.#bounds.length / 2 - 1;
+    let at = this.length - 1;
     while (at > 0 && this.roleAt(at) === 'system') at -= 1;
     return at;
   }
@@ -70,7 +75,7 @@ export class NoteWriter {
 
   /** Undefined beyond the end of the history. */
   roleAt(at: number): ReturnType<typeof roleOf> | undefined {
-    return 2 * at < this.#bounds.length ? roleOf(this.piecesAt(at)) : undefined;
+    return at < this.length ? roleOf(this.piecesAt(at)) : undefined;
   }
 
   piecesAt(at: number): ConversationPiece[] {

@@ -15,7 +15,7 @@ import { NoteWriter } from './note-writer.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** The most pieces that are read for the last turn. */
-const MAX_PIECES = 1_024;
+export const MAX_PIECES = 1_024;
 
 export type ReadTurn = ConversationTurn & {
   /** A hash of the first message of the user. Stored quarantines name it, so its function must not change. */

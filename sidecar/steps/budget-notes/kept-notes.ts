@@ -3,7 +3,7 @@
 
 import type { ToldBudget } from '../../../core/budget-notes/budget-note.ts';
 import { isMap, listOf } from '../../protocol/json/json.ts';
-import { endsTurn, type NotePlace, placeAt } from '../../protocol/turns/note-places.ts';
+import { endsTurn, type NotePlace, placesAt } from '../../protocol/turns/note-places.ts';
 import type { NoteWriter } from '../../protocol/turns/note-writer.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 
@@ -13,32 +13,41 @@ export type KeptNote = NotePlace & {
   readonly told?: ToldBudget;
   /** The note belongs only to histories whose turn ends at its place. Another branch has passed there without it. */
   readonly needsTurnEnd?: boolean;
+  /** The provider signs later reasoning together with the note. */
+  readonly isSigned: boolean;
+  /** A digest of the only user whose conversations get the note. Undefined if it is for any user. */
+  readonly user?: string | undefined;
 };
 
 /** The most notes for all conversations of an agent that start with the same message. The newest are kept. */
 const MAX_NOTES = 256;
 
-/** The notes under this key that belong to the history, in its order. */
-export function findNotes(store: RecordStore, key: string, history: NoteWriter): KeptNote[] {
-  const all = readNotes(store, key);
-  const positions = new Set(all.map(({ at }) => at));
-  const digests = new Set([...positions].map((at) => placeAt(history, at)?.digest));
+/** The notes under this key that belong to the history, in its order. `user` is the digest of the caller's user. */
+export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): KeptNote[] {
+  const all = readNotes(store, key).filter((note) => (note.user ?? user) === user);
+  const places = placesAt(
+    history,
+    all.map(({ at }) => at),
+  );
   return all
-    .filter(({ at, digest, needsTurnEnd }) => digests.has(digest) && (!needsTurnEnd || endsTurn(history, at)))
+    .filter(
+      ({ at, digest, needsTurnEnd }) =>
+        places.get(at)?.digest === digest && (!needsTurnEnd || endsTurn(history, at)),
+    )
     .sort((a, b) => a.at - b.at);
 }
 
 /** The notes of all conversations with this key, oldest first. */
 function readNotes(store: RecordStore, key: string): KeptNote[] {
+  // Another process may have added a note under the same key.
+  store.reload(key);
   return listOf(store.get(key)).filter(isKeptNote);
 }
 
 /** Removes `old` and adds `note`. Either may be undefined. */
 export function replaceNote(store: RecordStore, key: string, old?: KeptNote, note?: KeptNote): void {
-  // Another process may have added a note under the same key.
-  store.reload(key);
   const others = readNotes(store, key).filter(
-    ({ digest }) => digest !== old?.digest && digest !== note?.digest,
+    ({ digest, user }) => ![old, note].some((gone) => gone?.digest === digest && gone.user === user),
   );
   store.set(key, others.concat(note ?? []).slice(-MAX_NOTES));
 }

@@ -3,6 +3,7 @@
 // It also repeats the notes that the conversation already has, whatever the policies say now: without them the provider
 // would miss its cache, or reject the model's signed reasoning.
 
+import { hash } from 'node:crypto';
 import {
   type BudgetNote,
   fitLastResponse,
@@ -18,30 +19,38 @@ import type { CappedCall } from '../../../core/decide/output-cap.ts';
 import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import { memberIdOf } from '../../../core/key/member-rules.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
-import type { Objection, OpenAdmission, PendingCall, StepRun } from '../../call/admission-step.ts';
+import type { EditableModelCall, Objection, OpenAdmission, PendingCall, StepRun } from '../../call/admission-step.ts';
 import type { Governor } from '../../call/governor.ts';
-import { findPlaces, type TurnPlaces } from '../../protocol/turns/note-places.ts';
+import { findPlaces, type NotePlace, type TurnPlaces } from '../../protocol/turns/note-places.ts';
+import type { Fields } from '../../transport/http1/fields.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 import { findNotes, type KeptNote, replaceNote } from './kept-notes.ts';
+import { type SentPlace, SentPlaces } from './sent-places.ts';
 
 /** A note changes the call's estimate, which could in turn change the note. */
 const MAX_REWRITES = 4;
 
-type NoteMemory = {
-  readonly store: RecordStore;
-  /** The digests of the replies that were sent without a note. A fork may not add one there for its parent too. */
-  readonly unnoted: Map<string, true>;
-};
+type NoteMemory = { readonly store: RecordStore; readonly sent: SentPlaces };
 
 /** The notes of a request's conversation. */
 type Conversation = {
   readonly key: string;
+  /** A digest of the caller's user. */
+  readonly user: string;
   readonly places: TurnPlaces | undefined;
-  /** Those that the model has responded to, in order. */
+  /** Those that must stay, because the model may have responded to them. In order. */
   readonly earlier: readonly KeptNote[];
-  /** The note that an earlier attempt of this request, or a fork of it, had in its last turn. */
+  /** A note in the last turn, from an earlier attempt of this request, that may still be removed. */
   readonly attempted: KeptNote | undefined;
 };
+
+type FoundPlace = Omit<KeptNote, 'text'>;
+
+/** Returns the function that starts the step for a request. */
+export function notedCalls(governor: Governor, store: RecordStore): (admission: OpenAdmission) => NotedCall {
+  const memory = { store, sent: new SentPlaces() };
+  return (admission) => new NotedCall(governor, memory, admission);
+}
 
 /** The step's state for one request. */
 export class NotedCall implements StepRun {
@@ -50,12 +59,14 @@ export class NotedCall implements StepRun {
   readonly #admission: OpenAdmission;
   #conversation: Conversation | undefined;
   #budgets: readonly WatchedBudget[] = [];
-  /** The note in the request's last turn. */
+  /** The note that this request adds to its last turn. */
   #added: KeptNote | undefined;
   #report: BudgetNote | undefined;
   /** Describes the notes that the request has. */
   #written = '';
   #rewrites = 0;
+  /** The places that the request is counted at, until its response begins. */
+  #sentAt: readonly SentPlace[] = [];
   /** A follow-up request after withheld tool calls is built from the decided one, and so has its notes. */
   #isDecided = false;
 
@@ -99,12 +110,19 @@ export class NotedCall implements StepRun {
     this.#budgets = [];
   }
 
+  answered(status: number, fields: Fields): Fields {
+    if (status >= 400) for (const place of this.#sentAt) this.#memory.sent.add(place, -1);
+    this.#sentAt = [];
+    return fields;
+  }
+
   #capOutput(call: PendingCall): void {
     const leastTokens = this.#admission.content.model?.leastOutputTokens ?? 1;
+    const last = this.#added ?? this.#conversation?.earlier.at(-1);
     for (const budget of this.#budgets) {
-      if (this.#added?.told !== undefined) call.request = fitLastResponse(call.request, budget, leastTokens);
-      else if (this.#conversation?.earlier.at(-1)?.told === undefined || this.#added !== undefined)
-        call.request = keepRoom(call.request, budget);
+      if (last?.told === undefined) call.request = keepRoom(call.request, budget);
+      else if (isInLastTurn(last, this.#conversation?.places))
+        call.request = fitLastResponse(call.request, budget, leastTokens);
     }
   }
 
@@ -135,32 +153,45 @@ export class NotedCall implements StepRun {
     const { turn } = this.#admission.content.model ?? {};
     const key = JSON.stringify([call.tenant, call.agent, turn?.opening]);
     const history = turn?.notes;
-    const places = this.#conversation?.places ?? (history && findPlaces(history));
-    const own = history === undefined ? [] : findNotes(this.#memory.store, key, history);
-    const isAttempted = places !== undefined && (own.at(-1)?.at ?? -1) >= places.reply.at;
-    return { key, places, attempted: isAttempted ? own.pop() : undefined, earlier: own };
+    const user = hash('sha256', call.user, 'base64url');
+    const places = this.#conversation?.places ?? (turn?.link && history && findPlaces(history));
+    const own = history === undefined ? [] : findNotes(this.#memory.store, key, history, user);
+    const last = own.at(-1);
+    // Without room for a withdrawal, a stale note would end the work. Removing an unsigned one costs only a cache miss.
+    const isRemovable =
+      last !== undefined &&
+      isInLastTurn(last, places) &&
+      (this.#memory.sent.countAt(last) === 0 || (!last.isSigned && last.at === places?.end.at));
+    return { key, user, places, attempted: isRemovable ? own.pop() : undefined, earlier: own };
   }
 
   /** The note for the request's last turn, if it needs one. */
-  #choose(call: CappedCall, { earlier, attempted }: Conversation): KeptNote | undefined {
+  #choose(call: CappedCall, conversation: Conversation): KeptNote | undefined {
+    const { earlier, attempted, user } = conversation;
     const last = earlier.at(-1);
     const enforced = this.#budgets.filter(({ rule }) => !rule.shadow);
     const isTrue = ({ told }: Partial<KeptNote> = {}): boolean =>
       told !== undefined && enforced.some((budget) => isStillTrue(told, budget, call));
     const planned = [attempted, this.#added].find(isTrue);
-    if (planned !== undefined) return planned;
+    if (planned !== undefined && planned.at > (last?.at ?? -1)) return planned;
     this.#report = undefined;
     if (isTrue(last)) return undefined;
     const due = enforced.find((budget) => isNearEnd(budget, call));
     if (due?.balance !== undefined) {
       const { rule, balance } = due;
-      const place = this.#findPlace('told', rule);
+      const place = this.#findPlace(conversation, 'told', rule);
       const told = { id: rule.id, left: balance.left };
-      return place && { ...place, text: toEndNote(rule, told.left), told };
+      return (
+        place && { ...place, text: toEndNote(rule, told.left), told, user: audienceOf(place, rule, user) }
+      );
     }
     if (last?.told !== undefined) {
-      const place = this.#findPlace('resumed', enforced.find(({ rule }) => rule.id === last.told?.id)?.rule);
-      return place && { ...place, text: RESUME_NOTE };
+      const place = this.#findPlace(
+        conversation,
+        'resumed',
+        enforced.find(({ rule }) => rule.id === last.told?.id)?.rule,
+      );
+      return place && { ...place, text: RESUME_NOTE, user: last.user };
     }
     const shadow = this.#budgets.find((budget) => isNearEnd(budget, call));
     this.#report = shadow && toReport('shadow', shadow.rule);
@@ -168,26 +199,36 @@ export class NotedCall implements StepRun {
   }
 
   /** Finds the place for a new note, and reports `outcome`, or why there is no place. */
-  #findPlace(outcome: NoteOutcome, rule: LimitRule | undefined): Omit<KeptNote, 'text'> | undefined {
-    const writer = this.#admission.content.model?.turn?.notes;
-    const places = this.#conversation?.places;
-    const isFork = places !== undefined && this.#memory.unnoted.has(places.reply.digest);
-    const place = isFork ? { ...places.end, needsTurnEnd: true } : places?.reply;
-    const { isAccepted, isSigned } = (place && writer?.inspect(place.at)) ?? {};
-    const obstacle = place === undefined ? 'no-history' : 'not-accepted';
-    this.#report = isAccepted ? toReport(outcome, rule, isSigned) : rule && toReport(obstacle, rule);
-    return isAccepted ? place : undefined;
+  #findPlace(
+    { places, earlier }: Conversation,
+    outcome: NoteOutcome,
+    rule: LimitRule | undefined,
+  ): FoundPlace | undefined {
+    const { turn } = this.#admission.content.model ?? {};
+    const lastAt = earlier.at(-1)?.at ?? -1;
+    const isSent = (place: SentPlace): boolean => (this.#memory.sent.countAt(place) ?? 0) > 0;
+    this.#report = rule && toReport(places === undefined ? whyNoPlaces(turn) : 'not-accepted', rule);
+    if (places === undefined) return undefined;
+    const place = isSent(places.reply) || places.reply.at <= lastAt ? toTurnEnd(places) : places.reply;
+    const { isAccepted, isSigned = false } = turn?.notes?.inspect(place.at) ?? {};
+    // A note in a repeat of a request would also be written into the signed history that followed the original.
+    const isFixed = isSigned && place.isUnique && isSent(place);
+    if (!isAccepted || isFixed || place.at <= lastAt) return undefined;
+    this.#report = toReport(outcome, rule, isSigned);
+    return { ...place, isSigned };
   }
 
   /** Saves the note before the request is sent. */
   #keep(): void {
-    if (this.#conversation === undefined) return;
-    const { key, places, attempted } = this.#conversation;
-    const { store, unnoted } = this.#memory;
-    if (places !== undefined && this.#added === undefined) unnoted.set(places.reply.digest, true);
-    if (this.#added === attempted) return;
-    replaceNote(store, key, attempted, this.#added);
-    this.#governor.active.hasKeptNotes = true;
+    if (this.#conversation?.places === undefined) return;
+    const { key, places, earlier, attempted } = this.#conversation;
+    const { store, sent } = this.#memory;
+    // The request that added such a note is unknown here, and may have succeeded.
+    for (const note of earlier)
+      if (isInLastTurn(note, places) && sent.countAt(note) === undefined) sent.add(note, 1);
+    this.#sentAt = [places.reply, toTurnEnd(places)];
+    for (const place of this.#sentAt) sent.add(place, 1);
+    if (this.#added !== attempted) replaceNote(store, key, attempted, this.#added);
   }
 
   /** Undefined unless a budget ends a conversation whose model was never told. */
@@ -200,6 +241,31 @@ export class NotedCall implements StepRun {
         violations.some(({ policy, limit }) => policyLabel(policy) === note.policy && limit === note.limit),
       );
   }
+}
+
+/**
+ * The only user who gets the note, or undefined for any. A signed note must stay in its conversation even if the user
+ * changes, which is possible only if no other conversation has its place.
+ */
+function audienceOf(
+  { isSigned, isUnique }: FoundPlace,
+  { per }: LimitRule,
+  user: string,
+): string | undefined {
+  return per.includes('user') && !(isSigned && isUnique) ? user : undefined;
+}
+
+function whyNoPlaces(turn: EditableModelCall['turn']): NoteOutcome {
+  return turn !== undefined && turn.link === undefined ? 'too-long' : 'no-history';
+}
+
+function isInLastTurn({ at }: KeptNote, places: TurnPlaces | undefined): boolean {
+  return places !== undefined && at >= places.reply.at;
+}
+
+/** The place for the note of a fork, which its parent does not pass. */
+function toTurnEnd({ end }: TurnPlaces): NotePlace & SentPlace {
+  return { ...end, needsTurnEnd: true };
 }
 
 function toReport(outcome: NoteOutcome, rule: LimitRule | undefined, isSigned = false): BudgetNote {

@@ -29,8 +29,10 @@ const BLOCK_BYTES = 4_096;
 const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
 /** How often a file is marked as used. */
 const TOUCH_MS = 60_000;
+/** How often an empty store looks for the records of other processes. */
+const LOOK_MS = 1_000;
 
-type Entry = { readonly text: string; touchedWallMs: number };
+type Entry = { readonly text: string; touchedWallMs: number; isSaved: boolean };
 
 export class RecordStore {
   readonly #folder: string | undefined;
@@ -40,6 +42,7 @@ export class RecordStore {
   readonly #entries = new BoundedMap<Entry>(MAX_BYTES, ({ text }) => sizeOf(text));
   #diskBytes = 0;
   #hasWarned = false;
+  #lookedWallMs = 0;
 
   /** The folder is created when the first record is written. `content` names the records in a warning. */
   constructor(
@@ -52,12 +55,18 @@ export class RecordStore {
     this.#folder = folder;
     this.#clock = clock;
     this.#log = log;
-    if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
+    this.#look();
   }
 
-  /** True if this process knows of no record. */
+  /** True if there is no record. The first one that another process saves may go unnoticed for a second. */
   get isEmpty(): boolean {
-    return this.#entries.weight === 0 && this.#diskBytes === 0;
+    if (this.#entries.weight > 0 || this.#diskBytes > 0) return false;
+    if (this.#folder === undefined) return true;
+    const wallMs = this.#clock.wallMs();
+    if (Math.abs(wallMs - this.#lookedWallMs) < LOOK_MS) return true;
+    this.#lookedWallMs = wallMs;
+    this.#look();
+    return this.#diskBytes === 0;
   }
 
   /** Returns the record, or undefined. */
@@ -70,10 +79,11 @@ export class RecordStore {
     return format === FORMAT ? record : undefined;
   }
 
-  /** Replaces the record in memory with that on disk, if there is one. */
+  /** Replaces the record in memory with that on disk, if there is one, unless this process has failed to save its own. */
   reload(key: string): void {
-    const entry = this.#read(key);
-    if (entry !== undefined) this.#entries.setNewest(key, entry);
+    const known = this.#entries.get(key);
+    const entry = known?.isSaved ? this.#read(key) : undefined;
+    if (entry !== undefined && entry.text !== known?.text) this.#entries.setNewest(key, entry);
   }
 
   /**
@@ -83,22 +93,34 @@ export class RecordStore {
     const whole = JSON.stringify({ format: FORMAT, record });
     const text = JSON.stringify({ format: FORMAT, record: stored });
     if (sizeOf(text) > MAX_RECORD_BYTES) return;
-    this.#entries.setNewest(key, {
+    const entry = {
       text: sizeOf(whole) > MAX_RECORD_BYTES ? text : whole,
       touchedWallMs: this.#clock.wallMs(),
-    });
+      isSaved: false,
+    };
+    this.#entries.setNewest(key, entry);
     const folder = this.#folder;
     if (folder === undefined) return;
     this.#try(() => {
       makeFolderSync(folder);
       writeWhole(fileOf(folder, key), text);
+      entry.isSaved = true;
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
     });
   }
 
+  #look(): void {
+    const folder = this.#folder;
+    if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
+  }
+
   #read(key: string): Entry | undefined {
-    return this.#withFile(key, (file) => ({ text: readFileSync(file, 'utf8'), touchedWallMs: 0 }));
+    return this.#withFile(key, (file) => ({
+      text: readFileSync(file, 'utf8'),
+      touchedWallMs: 0,
+      isSaved: true,
+    }));
   }
 
   #touch(key: string, entry: Entry): void {

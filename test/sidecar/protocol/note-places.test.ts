@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { turns as converse } from '../../../sidecar/protocol/bedrock/converse/turns.ts';
-import { findPlaces, placeAt } from '../../../sidecar/protocol/turns/note-places.ts';
+import { findPlaces, placesAt } from '../../../sidecar/protocol/turns/note-places.ts';
 import { NoteWriter } from '../../../sidecar/protocol/turns/note-writer.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
 import { turns as vercel } from '../../../sidecar/protocol/vercel/language-model/turns.ts';
@@ -38,11 +38,27 @@ it.each([
 }) => {
   const first = toWriter(dialect, field, toTurn('a'));
   const later = toWriter(dialect, field, [...toTurn('a'), ...toTurn('b')]);
-  expect(findPlaces(first)?.reply).toEqual({ at: 1, digest: placeAt(later, 1)?.digest });
-  expect(placeAt(toWriter(dialect, field, toTurn('c')), 1)).not.toEqual(placeAt(first, 1));
+  expect(findPlaces(first)?.reply).toEqual(placesAt(later, [1, 3]).get(1));
+  expect(placesAt(toWriter(dialect, field, toTurn('c')), [1])).not.toEqual(placesAt(first, [1]));
   expect(first.inspect(1)).toEqual({ isAccepted: true, isSigned: true });
   const notes = { kept: [{ at: 1, text: 'Finish.' }], transient: undefined };
   const prefix = String(first.write(notes)).slice(0, -2);
   expect(prefix).toContain('[Flyball] Finish.');
   expect(String(later.write(notes)).slice(0, prefix.length)).toBe(prefix);
+});
+
+it('reads a bounded number of items in a long turn, and none twice', () => {
+  const items = Array.from({ length: 3_000 }, (_, at) => ({
+    role: at === 0 ? 'assistant' : 'user',
+    content: [{ text: String(at) }],
+  }));
+  let reads = 0;
+  const piecesOf: TurnDialect['piecesOf'] = (item) => {
+    reads += 1;
+    return converse.piecesOf(item);
+  };
+  const history = toWriter({ ...converse, piecesOf }, 'messages', items);
+  const places = placesAt(history, [98, 99, 100, 2_999]);
+  expect([[...places.keys()], reads]).toEqual([[98, 99, 100], 101 + 1_024]);
+  expect(places.get(100)).toEqual(placesAt(history, [100]).get(100));
 });

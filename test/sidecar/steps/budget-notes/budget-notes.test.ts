@@ -12,6 +12,7 @@ import { Agent, findCacheMisses, notesIn, WORDY_WORKER, WORKER } from './agent.t
 
 const THINKING = { thinking: { type: 'adaptive' } };
 const PROVIDER = { script: WORKER, checksPrefix: true };
+const GREETER = { script: () => [say('Hello.')] };
 const NONE = undefined;
 const ANYONE = { agent: NONE, verifiedUser: NONE, user: NONE, session: NONE };
 
@@ -279,7 +280,114 @@ describe('conversations', () => {
   });
 });
 
+describe('forks', () => {
+  const forkOf = (parent: Agent, fields: object = THINKING): Agent => {
+    const fork = new Agent(parent.sidecar, 'anthropic', fields);
+    fork.history.splice(0, 1, ...parent.history);
+    return fork;
+  };
+
+  it.each([
+    ['after a raise', 2_000, THINKING],
+    ['with a model that the budget does not match', 20, { ...THINKING, model: 'claude-sonnet-4-5' }],
+  ])('a fork %s withdraws the note, and its parent keeps it', async (_, limit, fields) => {
+    const policyWith = (most: number) => budgetOf('Requests', most, 5, 'match: {models: ["claude-haiku*"]}');
+    const governed = await startWith(policyWith(20));
+    const parent = new Agent(governed, 'anthropic', THINKING);
+    await parent.step();
+    const fork = forkOf(parent, fields);
+    fork.say('Summarize.');
+    await parent.step();
+    if (limit !== 20) await change(governed, policyWith(limit));
+    expect((await fork.step()).decision.budgetNote?.outcome).toBe('resumed');
+    for (const agent of [parent, fork]) await agent.step();
+    expect(governed.provider.problems()).toEqual([]);
+  });
+
+  it.each([200, 500])('a repeat of the noted request with status %d leaves a signed note', async (status) => {
+    const governed = await startWith(budgetOf('Requests', 20, 5));
+    const parent = new Agent(governed, 'anthropic', THINKING);
+    await parent.step();
+    const fork = forkOf(parent);
+    await parent.step();
+    if (status === 500) await fork.step({ 'x-provider-status': '500' });
+    await change(governed, budgetOf('Requests', 2_000, 5));
+    await fork.step();
+    for (const agent of [parent, fork]) expect((await agent.step()).state).toBe('working');
+  });
+
+  it('a repeat of a request that had no note adds none to its signed history', async () => {
+    const governed = await startWith(budgetOf('Requests', 20, 10));
+    const parent = new Agent(governed, 'anthropic', THINKING);
+    await parent.step();
+    const fork = forkOf(parent);
+    await parent.step();
+    await fork.step();
+    for (const agent of [parent, fork])
+      expect(await agent.run()).toEqual({ state: 'finished', outcomes: ['told', NONE] });
+  });
+
+  it('a new conversation with the same text does not get a note that is no longer true', async () => {
+    const governed = await startWith(budgetOf('Requests', 20, 10, 'per: [session]'), { provider: GREETER });
+    await new Agent(governed, 'chat').step({ 'flyball-session': 'first' });
+    for (const session of ['first', 'second']) {
+      const agent = new Agent(governed, 'chat');
+      await agent.step({ 'flyball-session': 'first' });
+      agent.say('Continue.');
+      await agent.step({ 'flyball-session': session });
+    }
+    expect(countNotes(governed)).toEqual([0, 0, 1, 0, 0]);
+  });
+});
+
+describe('under a budget per user', () => {
+  const [ANN, BOB] = [{ 'flyball-user': 'ann' }, { 'flyball-user': 'bob' }];
+
+  it("a note does not reach another user's conversation with the same text", async () => {
+    const governed = await startWith(budgetOf('Requests', 20, 5, 'per: [user]'), { provider: GREETER });
+    const agent = new Agent(governed, 'chat');
+    for (const user of [ANN, ANN, BOB, ANN]) {
+      await agent.step(user);
+      agent.say('Continue.');
+    }
+    expect(countNotes(governed)).toEqual([0, 1, 0, 1]);
+  });
+
+  it('a conversation whose user changes keeps its signed note, and withdraws it', async () => {
+    const governed = await startWith(budgetOf('Requests', 20, 10, 'per: [user]'));
+    const agent = new Agent(governed, 'anthropic', THINKING);
+    await agent.run(ANN);
+    agent.say('Continue.');
+    expect((await agent.step(BOB)).decision.budgetNote?.outcome).toBe('resumed');
+    expect(governed.provider.problems()).toEqual([]);
+  });
+});
+
+it('processes that share a state folder repeat the notes that the other has saved since they started', async () => {
+  const folder = createFolder({});
+  onTestFinished(() => folder.remove());
+  const budgets = { path: folder.path, forgotten: () => {} };
+  const first = await startWith(budgetOf('Requests', 20, 5), { parts: { budgets } });
+  const upstreams = new Map([['anthropic', new URL(first.provider.anthropicBaseUrl)]]);
+  const policies = policyOf(['{name: calls, unit: Requests, rates: [{limit: 99, window: 1m}]}']);
+  const second = await start({ policies, parts: { upstreams, budgets } });
+  const agent = new Agent(first, 'anthropic', THINKING);
+  for (const sidecar of [first, first, second, first]) {
+    agent.sidecar = sidecar;
+    expect((await agent.step()).state).toBe('working');
+  }
+  expect(countNotes(first)).toEqual([0, 1, 2, 3]);
+});
+
 describe('a model that is not told is reported', () => {
+  it('if the last turn is too long to read', async () => {
+    const governed = await startWith(budgetOf('Requests', 20, 5), { provider: GREETER });
+    const agent = new Agent(governed, 'chat');
+    await agent.step();
+    for (let messages = 0; messages < 1_100; messages++) agent.say('Continue.');
+    expect((await agent.step()).decision.budgetNote?.outcome).toBe('too-long');
+  });
+
   it('for a call without a history, such as that for a title, which is sent unchanged', async () => {
     const governed = await startWith(budgetOf('Requests', 2, 50));
     const { decision } = await new Agent(governed).step();

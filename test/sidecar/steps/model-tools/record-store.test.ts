@@ -26,6 +26,28 @@ describe('a record', () => {
     expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
   });
 
+  it('of another process is noticed by an empty store, which looks once a second', () => {
+    const folder = temporaryFolder();
+    let wallMs = clock.wallMs();
+    const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
+    expect(store.isEmpty).toBe(true);
+    open(folder).set('a', 1);
+    expect(store.isEmpty).toBe(true);
+    wallMs += 1_000;
+    expect(store.isEmpty).toBe(false);
+  });
+
+  it('that could not be saved is not replaced by the older one on disk', () => {
+    const folder = temporaryFolder();
+    const store = open(folder);
+    store.set('a', 1);
+    // The draft's name is taken, so the next write fails.
+    for (const file of filesOf(folder)) mkdirSync(`${file}.${process.pid}`);
+    store.set('a', 2);
+    store.reload('a');
+    expect(store.get('a')).toBe(2);
+  });
+
   it('is kept while it is used, and deleted 30 days after', () => {
     const folder = temporaryFolder();
     open(folder).set('a', 1);
