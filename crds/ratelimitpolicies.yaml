@@ -416,10 +416,11 @@ spec:
                                 minimum: 1
                                 maximum: 99
                           tellModelAtPercent:
-                            description: "Once this percentage is spent, the model is told once in each conversation how much is left, and to finish
-                              or save its work. It is told earlier if only about three more calls would fit. With
-                              `reserve: Strict`, a call before that reserves at most half of what is left. Only with
-                              units USD, Requests and those of tokens. Default: the model is not told."
+                            description: "Once this percentage is spent, or only about three more calls would fit, Flyball adds a note to the input
+                              of each conversation: how much is left, and to finish or save the work. Its tokens are
+                              paid for. With `reserve: Strict`, earlier calls get an output cap of at most half of what
+                              is left, which can cut off a response. Only with units USD, Requests and those of tokens.
+                              Default: the model is not told."
                             type: integer
                             minimum: 1
                             maximum: 99

@@ -19,7 +19,13 @@ import type { CappedCall } from '../../../core/decide/output-cap.ts';
 import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import { memberIdOf } from '../../../core/key/member-rules.ts';
 import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
-import type { EditableModelCall, Objection, OpenAdmission, PendingCall, StepRun } from '../../call/admission-step.ts';
+import type {
+  EditableModelCall,
+  Objection,
+  OpenAdmission,
+  PendingCall,
+  StepRun,
+} from '../../call/admission-step.ts';
 import type { Governor } from '../../call/governor.ts';
 import { findPlaces, type NotePlace, type TurnPlaces } from '../../protocol/turns/note-places.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
