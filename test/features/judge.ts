@@ -268,8 +268,10 @@ function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation
   const mostMs = forRequest + (isAnswer ? promisedMs(call, all, true) : 0);
   const heldMs = end.atMs - start.atMs;
   const ownerMs = story.has(['control-lost'], 0, end.at) ? lostOwnerMs(trip, JSON.stringify(all)) : 0;
+  // docs/guides/limits-and-budgets.md#memory-for-bodies: up to 60 s, unless the client announces a deadline.
   // A request that waits for memory is not yet known to be MCP, and waits as any other does.
-  const memoryMs = call.isLarge && call.via === 'mcp' ? 60_000 : 0;
+  const hasDeadline = call.via !== 'mcp' && call.timeoutS !== undefined;
+  const memoryMs = call.isLarge && !isAnswer && !hasDeadline ? 60_000 : 0;
   if (heldMs > Math.max(mostMs, memoryMs) + ownerMs + POLL_MS)
     yield found(
       `${isAnswer ? 'answer' : nounOf(call)}-held-too-long`,
