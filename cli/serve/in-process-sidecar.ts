@@ -104,6 +104,7 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   const routes = {
     upstreams: upstreams.urls,
     recordingUpstreams: new Set(recording.flatMap((sidecar) => sidecar.upstreams)),
+    isNested: outer.length > 0,
   };
   const started = await startOnFreePorts(standalone, routes, state);
   if (started.kind === 'started' && standalone.logForm === 'text')
@@ -111,7 +112,7 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   return started;
 }
 
-type Routes = Pick<SidecarParts, 'upstreams' | 'recordingUpstreams'>;
+type Routes = Pick<SidecarParts, 'upstreams' | 'recordingUpstreams' | 'isNested'>;
 
 async function startOnFreePorts(
   standalone: StandaloneOptions,

@@ -27,6 +27,8 @@ export type SidecarParts = HostProgram & {
   readonly measuresCacheLoss?: boolean | undefined;
   /** The upstreams that are other sidecars, and that record their calls in the same usage history as this one. */
   readonly recordingUpstreams?: ReadonlySet<string> | undefined;
+  /** Calls also pass through another sidecar of this user, which may have the same state folder. */
+  readonly isNested?: boolean | undefined;
   /** Undefined: the limit of the process. */
   readonly memoryLimitBytes?: number | undefined;
   /** Undefined: nothing is captured. */

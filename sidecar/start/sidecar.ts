@@ -92,7 +92,9 @@ async function start(
   const context = { clock, lifecycle, metrics, log: parts.log, egress: toEgress(settings, parts.log) };
   const bypass = openBypassWatch(settings, parts, context);
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  const notes = new RecordStore(recordsFolder(settings, parts, 'notes'), clock, parts.log, 'budget notes');
+  // Two sidecars on the path of one call would each write the other's notes into it too.
+  const notesFolder = recordsFolder(settings, parts, parts.isNested ? 'notes/nested' : 'notes');
+  const notes = new RecordStore(notesFolder, clock, parts.log, 'budget notes');
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
   const { prices, userTokens } = await openSettings(settings, parts, control, {
