@@ -17,7 +17,7 @@ const NO_TERMINAL =
 
 /** Every process rejects this as a code, and accepts it if it needs none. */
 const NO_CODE = '-';
-const MAX_CODE = 256;
+const MAX_CODE_BYTES = 1_024;
 
 /**
  * Posts `path` to each sidecar. Prompts for codes until `needed` sidecars have accepted, or the user enters an empty
@@ -42,11 +42,8 @@ export async function postConfirmed(
     const line = await terminal.readLine(
       `Enter the confirmation code of ${open.map(({ name }) => name).join(' or ')} (if an agent hides it: Ctrl-Z there, then fg): `,
     );
-    // The code is sent in a header.
-    code = line
-      .replaceAll(/[^ -~]/g, '')
-      .trim()
-      .slice(0, MAX_CODE);
+    // The code is sent in a header, which takes bytes and no control characters.
+    code = Buffer.from(line.replaceAll(/\p{Cc}/gu, '').trim()).toString('latin1', 0, MAX_CODE_BYTES);
   }
   return {
     answers: [...results.values()].flatMap((fetched) => (fetched.kind === 'answered' ? [fetched.body] : [])),

@@ -28,11 +28,15 @@ export function createCode(): string {
 
 /**
  * A code that the user chose must match exactly. In a created code, letter case, spaces and dashes do not count, and O,
- * I and L are read as the digits that they look like.
+ * I and L are read as the digits that they look like. `typed` is the value of `CODE_HEADER`: one character for each
+ * byte of its UTF-8.
  */
 export function isConfirmed(confirmation: Confirmation, typed: string): boolean {
-  // The hash is no secret, so the comparison need not take constant time.
-  if (confirmation.kind === 'hash') return hash('sha256', typed) === confirmation.sha256;
+  // The hash is no secret, so the comparison need not take constant time. `echo CODE | sha256sum` adds a newline.
+  if (confirmation.kind === 'hash')
+    return [typed, `${typed}\n`].some(
+      (each) => hash('sha256', Buffer.from(each, 'latin1')) === confirmation.sha256,
+    );
   if (confirmation.kind !== 'code') return confirmation.kind === 'none';
   const [right, given] = [toPlain(confirmation.code), toPlain(typed)];
   return right.length === given.length && timingSafeEqual(right, given);

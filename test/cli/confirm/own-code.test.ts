@@ -1,8 +1,11 @@
 // A confirmation code that the user chose, of which the process knows only the hash.
 
 import { hash } from 'node:crypto';
-import { expect, it } from 'vitest';
+import { createServer } from 'node:http';
+import { expect, it, onTestFinished } from 'vitest';
+import { postConfirmed } from '../../../cli/confirm/confirmed-action.ts';
 import { CONFIRMATION, chooseConfirmation, describeCode } from '../../../cli/confirm/shown-code.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
 import { isConfirmed } from '../../../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 
@@ -33,6 +36,26 @@ it('lets the web UI of a service act with the code', async () => {
     { status: 401 },
     { status: 401 },
   ]);
+});
+
+it.each([
+  ['spaces', 'two  spaces, and one', ''],
+  ['letters beyond ASCII', 'grüne Äpfel, 青い, voilà', ''],
+  ['the newline of `echo` in its hash', CODE, '\n'],
+])('a command confirms with a code that has %s', async (_, code, newline) => {
+  const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', code + newline)}`), 'ann');
+  const server = createServer(async (request, response) => {
+    const actor = await access.actor(request);
+    response.writeHead('status' in actor ? actor.status : 200).end('{}');
+  });
+  onTestFinished(() => void server.close());
+  const origin = new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`);
+  const lines = [`${code}\r`];
+  const terminal = { readLine: async () => lines.shift() ?? '', err: () => undefined };
+  expect(await postConfirmed([{ name: 'serve', origin } as never], '/', terminal as never)).toEqual({
+    answers: [{}],
+    problems: [],
+  });
 });
 
 it.each([

@@ -33,8 +33,10 @@ export function read<Value>(url: string, known?: FetchResult<Value>): Promise<Fe
 
 /** Sends a change. `code` is the code of the terminal, if one is needed. Never rejects. */
 export function send<Value>({ method, path, body }: WriteRequest, code = ''): Promise<FetchResult<Value>> {
-  // A header takes only some characters, and fetch would throw for others.
-  const proof = code === '' ? {} : { 'flyball-code': code.replace(/[^ -~]/g, '?') };
+  // A header takes bytes and no control characters, and fetch would throw for anything else.
+  const bytes = new TextEncoder().encode(code.replace(/\p{Cc}/gu, ''));
+  const proof =
+    code === '' ? {} : { 'flyball-code': Array.from(bytes, (byte) => String.fromCharCode(byte)).join('') };
   const headers = { 'content-type': 'application/json', ...proof };
   return request(toUrl(path), { method, headers, body: body ? JSON.stringify(body) : null });
 }
