@@ -97,25 +97,28 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
   let database: DatabaseSync | undefined;
   const SQLITE_BUSY = 5;
   let { waitMs } = file;
+  const close = (): void => {
+    database?.close();
+    database = undefined;
+  };
   const answer = (transaction: Transaction): SqlResult => {
     const opened = database ?? openFile({ ...file, waitMs });
     if ('kind' in opened) return opened;
     database = opened;
     opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
-    const rows = runSteps(opened, transaction, file);
+    const result = runSteps(opened, transaction, file);
     // Only a write shows that the lock is free: while others read the file, reads succeed and writes do not.
     if (transaction.isWrite) waitMs = file.waitMs;
-    return { kind: 'done', rows };
+    // The user may replace a file that this version cannot read.
+    if (result.kind !== 'done') close();
+    return result;
   };
   parentPort?.on('message', (transaction: Transaction) => {
     try {
       parentPort.postMessage(answer(transaction));
     } catch (error) {
       // The file may have been replaced.
-      if (file.path !== ':memory:') {
-        database?.close();
-        database = undefined;
-      }
+      if (file.path !== ':memory:') close();
       const { errcode = 0, message } = error as Error & { errcode?: number };
       if ((errcode & 0xff) === SQLITE_BUSY) waitMs = 0;
       parentPort.postMessage({ kind: 'error', code: errcode & 0xff, message });
@@ -151,11 +154,13 @@ function transact(
   database: DatabaseSync,
   { isWrite, steps }: Transaction,
   { version, earlier }: SqlFile,
-): SqlRow[] {
+): SqlResult {
   database.exec(isWrite ? 'BEGIN IMMEDIATE' : 'BEGIN');
   try {
     // Read in each transaction, because another process may migrate the file at any time.
-    const format = earlier[Number(database.prepare('PRAGMA user_version').get()?.user_version)];
+    const found = Number(database.prepare('PRAGMA user_version').get()?.user_version);
+    const format = earlier[found];
+    if (found !== version && format === undefined) return { kind: 'version', version: found };
     if (format !== undefined)
       database.exec(isWrite ? `${format.migration} PRAGMA user_version = ${version}` : format.views);
     let rows: SqlRow[] = [];
@@ -164,7 +169,7 @@ function transact(
       rows = values.flatMap((each) => statement.all(...each));
     }
     if (isWrite) database.exec('COMMIT');
-    return rows;
+    return { kind: 'done', rows };
   } finally {
     if (database.isTransaction) database.exec('ROLLBACK');
   }

@@ -194,6 +194,14 @@ it.each([
   expect(await history.query(ALL)).toEqual([sumOf()]);
 });
 
+it('stops writing to an open file that a later version has migrated', async () => {
+  const file = newFile();
+  const history = open(file);
+  await history.add([sumOf()]);
+  run(file, 'PRAGMA user_version = 5');
+  await expect(history.add([sumOf()])).rejects.toThrow('has format 5, and this flyball reads 4: upgrade it');
+});
+
 function run(file: string, sql: string): void {
   const database = new DatabaseSync(file);
   database.exec(sql);
