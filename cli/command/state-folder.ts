@@ -1,6 +1,6 @@
 // The default folder for state that persists across the restarts of one user's Flyball processes.
 
-import { existsSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
@@ -23,7 +23,16 @@ export const SAVED_STATE = {
 export function checkSavedFolder(folder: string, given: string | undefined, fix: string): void {
   checkHasState(given, fix);
   if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
-  if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
+  try {
+    // Otherwise the files in it would seem not to exist, and the usage to be zero.
+    accessSync(`${folder}/.`, constants.X_OK);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== 'ENOENT' && code !== 'ENOTDIR')
+      throw new Problem('INVALID', `failed to read ${folder} (${code}): check its permissions`, error);
+    if (given !== undefined)
+      throw new Problem('INVALID', `${given} ${code === 'ENOENT' ? 'does not exist' : 'is not a directory'}`);
+  }
 }
 
 /** For commands that read or change saved state. Throws a Problem (INVALID) if their `--state` is `none`. */

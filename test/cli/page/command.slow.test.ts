@@ -106,6 +106,6 @@ it('reports a damaged state file on the page, and rejects a folder that cannot h
   const { open, home, env } = await createUser();
   writeFileSync(join(home, 'use.db'), 'not a database, '.repeat(100));
   expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is damaged');
-  for (const state of ['none', join(home, 'missing')])
+  for (const state of ['none', join(home, 'missing'), join(home, 'use.db')])
     expect(await flyball(['page', '--state', state], { env })).toMatchObject({ code: 2, out: '' });
 });
