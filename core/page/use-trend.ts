@@ -39,6 +39,8 @@ export class UseTrend {
     const limits = entries.map((each): PageLimit => {
       const { rule, entry } = each;
       const view = { ...toKeyView(each), per: rule.per };
+      // A rule may be newer than the last sample. While it has no key, nothing is spent.
+      if (entry === undefined) this.#completeSinceMs.getOrInsert(rule.id, nowMs);
       if (entry?.budget === undefined) return view;
       const now = { atMs: nowMs, spent: spentOf(entry) };
       const samples = this.#samplesWith(now, rule, entry);
