@@ -15,9 +15,24 @@ import { type BenchmarkResult, readProof, readResultsPage, renderResultsPage } f
 /** Longest time for one benchmark: ten minutes for each start (fresh-starts.ts), and at least for three. */
 const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '', 10) || 0);
 
+/** The gateways of `turn` listen on all addresses. */
+const LOOPBACK_ALONE = [
+  'unshare',
+  '--map-root-user',
+  '--net',
+  'sh',
+  '-c',
+  'ip link set lo up && exec "$0" "$@"',
+];
+
 async function run(name: string, machine: string): Promise<BenchmarkResult> {
   console.log(`\n# ${name}`);
-  const child = spawn(process.execPath, [pathOf(name)], {
+  const [program = '', ...words] = [
+    ...(name === 'turn' ? LOOPBACK_ALONE : []),
+    process.execPath,
+    pathOf(name),
+  ];
+  const child = spawn(program, words, {
     stdio: ['ignore', 'pipe', 'inherit'],
     timeout: TIMEOUT_MINUTES * 60_000,
   });

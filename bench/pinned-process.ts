@@ -107,15 +107,27 @@ async function stop(child: Child): Promise<void> {
 /** Microseconds of CPU that the threads and children of a process have used, exact to the nanosecond. Those that have ended are missing. */
 export function cpuMicros(pid: number): number {
   let micros = 0;
-  for (const thread of whileAlive(() => readdirSync(`/proc/${pid}/task`))) {
-    const numbersIn = (file: string): number[] =>
-      whileAlive(() => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'latin1').match(/\d+/g) ?? []).map(
-        Number,
-      );
-    micros += (numbersIn('schedstat')[0] ?? 0) / 1_000;
-    for (const child of numbersIn('children')) micros += cpuMicros(child);
-  }
+  for (const [nanoseconds = 0] of familyOf(pid).flatMap((member) => readThreads(member, 'schedstat')))
+    micros += nanoseconds / 1_000;
   return micros;
+}
+
+/** The resident bytes of a process and its descendants: now, or the sum of their peaks. */
+export function familyBytes(pid: number, field: 'VmRSS' | 'VmHWM'): number {
+  return familyOf(pid).reduce((bytes, member) => bytes + readStatusBytes(member, field), 0);
+}
+
+function familyOf(pid: number): number[] {
+  return [pid, ...readThreads(pid, 'children').flat().flatMap(familyOf)];
+}
+
+/** The numbers in this file of each thread. */
+function readThreads(pid: number, file: string): number[][] {
+  return whileAlive(() => readdirSync(`/proc/${pid}/task`)).map((thread) =>
+    whileAlive(() => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'latin1').match(/\d+/g) ?? []).map(
+      Number,
+    ),
+  );
 }
 
 /** Empty for a thread or process that has just ended. */
@@ -129,6 +141,12 @@ function whileAlive(read: () => string[]): string[] {
 
 /** Resident bytes of a process. */
 export function residentBytes(pid: number): number {
-  const kilobytes = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];
-  return Number(kilobytes) * 1_024;
+  return readStatusBytes(pid, 'VmRSS');
+}
+
+function readStatusBytes(pid: number, field: string): number {
+  const kilobytes = new RegExp(`${field}:\\s+(\\d+) kB`).exec(
+    readFileSync(`/proc/${pid}/status`, 'latin1'),
+  )?.[1];
+  return Number(kilobytes ?? 0) * 1_024;
 }

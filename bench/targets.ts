@@ -14,6 +14,7 @@ const OF_APIS = SAMPLES.map(({ name, pieces }): [string, Target] => [
 
 const OF_TURNS = TURN_APIS.flatMap(({ name }): [string, Target][] => [
   [`turn_${name}_cpu_vs_envoy`, { kind: 'at most', value: 2 }],
+  [`turn_${name}_cpu_vs_fastest_counting`, { kind: 'at most', value: 0.33 }],
   [`turn_${name}_6mb_vs_600kb`, { kind: 'at most', value: 10 }],
 ]);
 

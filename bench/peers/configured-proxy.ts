@@ -29,7 +29,7 @@ export type ConfiguredProxy = {
   readonly fix: string;
   readonly fileName: string;
   /** Added to its environment. */
-  readonly variables?: Readonly<Record<string, string>>;
+  variables?(site: Site): Readonly<Record<string, string>>;
   words(file: string, port: number): readonly string[];
   configuration(site: Site): string;
 };
@@ -49,6 +49,13 @@ export function findInstallation(proxy: ConfiguredProxy): Installation | undefin
   return installations.get(proxy);
 }
 
+/** Prints the proxy's version, or why it is left out. */
+export function isInstalled(name: string, proxy: ConfiguredProxy): boolean {
+  const version = findInstallation(proxy)?.version;
+  console.log(version === undefined ? `${name} is left out: ${proxy.fix}` : `${name} ${version}`);
+  return version !== undefined;
+}
+
 /** Resolves when the proxy listens; `firstLine` is its URL. Rejects if it is not installed. */
 export async function startConfigured(
   proxy: ConfiguredProxy,
@@ -60,12 +67,13 @@ export async function startConfigured(
   const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
   const port = await newPort();
   const file = join(directory, proxy.fileName);
-  writeFileSync(file, proxy.configuration({ directory, port, upstream }));
+  const site = { directory, port, upstream };
+  writeFileSync(file, proxy.configuration(site));
   // None of them prints its address as its first line.
   const announce = ['sh', '-c', 'echo "$0"; exec "$@"', `http://127.0.0.1:${port}`];
   const started = await startPinned(SUBJECT_CORE, [...announce, program, ...proxy.words(file, port)], {
     ...env,
-    ...proxy.variables,
+    ...proxy.variables?.(site),
   });
   const deadlineMs = performance.now() + START_MS;
   while (!(await isListening(port))) {

@@ -1,4 +1,5 @@
-// LiteLLM's proxy at its cheapest: one worker that forwards, with a master key, and without limits, Redis or a database.
+// LiteLLM's proxy at its cheapest: its Rust path wherever that serves a route, with a master key, and without limits,
+// Redis or a database.
 
 import { installedPath } from '../proof/installed.ts';
 import { LITELLM_ENV } from '../proof/litellm/litellm.ts';
@@ -6,21 +7,23 @@ import { TURN_APIS } from '../turn/apis.ts';
 import { API_KEY } from '../turn/workload.ts';
 import type { ConfiguredProxy, Site } from './configured-proxy.ts';
 
-export const LITELLM: ConfiguredProxy = {
-  programs: [installedPath('litellm', 'bin/python')],
-  // `litellm --version` would take as long as a start.
-  versionFlag: '-cimport importlib.metadata as m; print(m.version("litellm"))',
-  fix: '`make .cache/proof/litellm/.installed` installs it, or says why not',
-  fileName: 'litellm.yaml',
-  variables: LITELLM_ENV,
-  words: (file, port) => [
-    installedPath('litellm', 'bin/litellm'),
-    ...['--config', file, '--host', '127.0.0.1', '--port', `${port}`],
-  ],
-  configuration,
-};
+export function liteLlm(hasMetrics: boolean): ConfiguredProxy {
+  return {
+    programs: [installedPath('litellm', 'bin/python')],
+    // `litellm --version` would take as long as a start.
+    versionFlag: '-cimport importlib.metadata as m; print(m.version("litellm"))',
+    fix: '`make .cache/proof/litellm/.installed` installs it, or says why not',
+    fileName: 'litellm.yaml',
+    variables: () => ({ ...LITELLM_ENV, LITELLM_RUST_FIRST: 'true', RUST_LOG: 'error' }),
+    words: (file, port) => [
+      installedPath('litellm', 'bin/litellm'),
+      ...['--config', file, '--host', '127.0.0.1', '--port', `${port}`],
+    ],
+    configuration: (site) => configuration(site, hasMetrics),
+  };
+}
 
-function configuration({ upstream: { origin } }: Site): string {
+function configuration({ upstream: { origin } }: Site, hasMetrics: boolean): string {
   const models = TURN_APIS.map(({ provider, model }) => ({
     model_name: model,
     litellm_params: {
@@ -29,5 +32,9 @@ function configuration({ upstream: { origin } }: Site): string {
       api_key: 'sk-provider',
     },
   }));
-  return JSON.stringify({ model_list: models, general_settings: { master_key: API_KEY } });
+  return JSON.stringify({
+    model_list: models,
+    general_settings: { master_key: API_KEY },
+    litellm_settings: { callbacks: hasMetrics ? ['prometheus'] : [] },
+  });
 }

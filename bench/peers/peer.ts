@@ -2,13 +2,12 @@
 
 import { fileURLToPath } from 'node:url';
 import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from '../pinned-process.ts';
-import { findInstallation, startConfigured, type Upstream } from './configured-proxy.ts';
+import { isInstalled, startConfigured, type Upstream } from './configured-proxy.ts';
 import { ENVOY } from './envoy.ts';
 import { RUNAWAY_POLICIES, startFlyball } from './flyball.ts';
-import { LITELLM } from './litellm.ts';
 import { NGINX } from './nginx.ts';
 
-export type PeerName = 'direct' | 'nginx' | 'envoy' | 'litellm' | 'undici' | 'flyball' | 'flyball+runaways';
+export type PeerName = 'direct' | 'nginx' | 'envoy' | 'undici' | 'flyball' | 'flyball+runaways';
 
 /** One way to the upstream. */
 export type Peer = {
@@ -27,7 +26,7 @@ export type Setting = {
   readonly tls?: { readonly certificateFile: string; readonly keyFile: string };
 };
 
-const CONFIGURED = { nginx: NGINX, envoy: ENVOY, litellm: LITELLM };
+const CONFIGURED = { nginx: NGINX, envoy: ENVOY };
 
 /** The path of one of our programs in compiled form. Stripping types at startup would add to a peer's memory. */
 export function compiled(path: string): string {
@@ -36,14 +35,9 @@ export function compiled(path: string): string {
 
 /** The peers among `names` that can run here. Prints the versions of others' proxies, or that they are skipped. */
 export function installedPeers(names: readonly PeerName[]): readonly PeerName[] {
-  return names.filter((name) => {
-    if (name !== 'nginx' && name !== 'envoy' && name !== 'litellm') return true;
-    const version = findInstallation(CONFIGURED[name])?.version;
-    console.log(
-      version === undefined ? `${name} is left out: ${CONFIGURED[name].fix}` : `${name} ${version}`,
-    );
-    return version !== undefined;
-  });
+  return names.filter(
+    (name) => (name !== 'nginx' && name !== 'envoy') || isInstalled(name, CONFIGURED[name]),
+  );
 }
 
 /** Is it a proxy that flyball is compared with? */

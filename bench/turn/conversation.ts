@@ -10,6 +10,10 @@ import { argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from './workload
 const RESULT_BYTES = 7_300;
 
 export class Conversation {
+  /** For each turn, the milliseconds until the first bytes of the response's body. */
+  readonly firstEventMs: number[] = [];
+  /** The paths that LiteLLM has reported for the turns: `rust` or `python`. */
+  readonly liteLlmPaths = new Set<string>();
   readonly #api: TurnApi;
   readonly #url: URL;
   readonly #words: Buffer;
@@ -63,10 +67,14 @@ export class Conversation {
       'content-length': sizeOf(body),
       ...this.#api.headers(this.#session),
     };
+    const fromMs = performance.now();
     const sent = request(this.#url, { method: 'POST', agent: this.#agent, headers });
     for (const piece of body) sent.write(piece);
     const response: IncomingMessage = (await once(sent.end(), 'response'))[0];
     const pieces: Buffer[] = [];
+    const path = /^\w+/.exec(String(response.headers['x-litellm-gateway'] ?? ''))?.[0];
+    if (path !== undefined) this.liteLlmPaths.add(path);
+    response.once('data', () => this.firstEventMs.push(performance.now() - fromMs));
     await finished(response.on('data', (piece: Buffer) => pieces.push(piece)));
     const answer = Buffer.concat(pieces);
     if (response.statusCode !== 200)

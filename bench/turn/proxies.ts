@@ -5,9 +5,10 @@ import { fileURLToPath } from 'node:url';
 import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
 import { FLYBALL } from '../peers/flyball.ts';
 import { type PeerName, startPeer, withoutProxies } from '../peers/peer.ts';
-import { LOAD_CORE, type PinnedProcess, pinLoad, startPinned } from '../pinned-process.ts';
+import { LOAD_CORE, pinLoad, startPinned } from '../pinned-process.ts';
 import { newPort } from '../proof/ports.ts';
-import { OUTPUT_TOKENS, type TurnApi } from './workload.ts';
+import { type GatewayName, startGateway } from './gateways.ts';
+import { readSum, type TurnProxy } from './turn-proxy.ts';
 
 const LIMITS = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -24,20 +25,16 @@ export const SIDECARS = {
   'flyball+rules': `${LIMITS}  restrictedActions: [DeleteFiles, ForcePush]\n  anomaly: {action: Alert}\n`,
 };
 
-export type TurnProxy = {
-  readonly name: string;
-  readonly process: PinnedProcess;
-  /** The URL that takes the place of the provider's. */
-  baseOf(api: TurnApi): string;
-  /** Rejects unless a sidecar has counted exactly these turns, and their output tokens. */
-  checkCounted?(turns: number): Promise<void>;
+type Subjects = {
+  readonly peers: readonly PeerName[];
+  readonly gateways: readonly GatewayName[];
+  readonly sidecars: readonly (readonly [name: string, policy: string])[];
 };
 
-/** Starts the provider, these peers and sidecars, runs `work`, and ends them all. */
+/** Starts the provider and these proxies, runs `work`, and ends them all. */
 export async function withProxies<Result>(
-  peers: readonly PeerName[],
-  sidecars: readonly (readonly [name: string, policy: string])[],
-  work: (proxies: readonly TurnProxy[]) => Promise<Result>,
+  { peers, gateways, sidecars }: Subjects,
+  work: (proxies: readonly TurnProxy[], providerUrl: string) => Promise<Result>,
 ): Promise<Result> {
   pinLoad();
   const program = fileURLToPath(new URL('./provider.ts', import.meta.url));
@@ -49,8 +46,9 @@ export async function withProxies<Result>(
       const { url, process } = await startPeer(name, { origin });
       if (process !== undefined) proxies.push({ name, process, baseOf: () => url.origin });
     }
+    for (const name of gateways) proxies.push(await startGateway(name, origin));
     for (const [name, policy] of sidecars) proxies.push(await startSidecar(name, policy, origin));
-    return await work(proxies);
+    return await work(proxies, origin);
   } finally {
     await Promise.all([provider.stop(), ...proxies.map((proxy) => proxy.process.stop())]);
   }
@@ -76,16 +74,10 @@ async function startSidecar(name: string, policy: string, origin: string): Promi
     name,
     process: sidecar,
     baseOf: (api) => `${sidecar.firstLine}/${api.provider}`,
-    checkCounted: async (turns) => {
-      const metrics = await (await fetch(`http://127.0.0.1:${healthPort}/metrics`)).text();
-      const calls = sum(metrics, /^flyball_calls_total\{.*kind="LLM".*outcome="ok".* (\d+)$/gm);
-      const tokens = sum(metrics, /^flyball_tokens_total\{.*direction="output".* (\d+)$/gm);
-      if (calls !== turns || tokens !== turns * OUTPUT_TOKENS)
-        throw new Error(`${name} counted ${calls} calls and ${tokens} output tokens for ${turns} turns`);
-    },
+    countedTokens: () =>
+      readSum(
+        `http://127.0.0.1:${healthPort}/metrics`,
+        /^flyball_tokens_total\{.*direction="output".* (\d+)$/gm,
+      ),
   };
-}
-
-function sum(metrics: string, series: RegExp): number {
-  return [...metrics.matchAll(series)].reduce((total, [, value]) => total + Number(value), 0);
 }

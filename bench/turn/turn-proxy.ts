@@ -1,0 +1,19 @@
+// A running proxy of the benchmark `turn`.
+
+import type { PinnedProcess } from '../pinned-process.ts';
+import { API_KEY, type TurnApi } from './workload.ts';
+
+export type TurnProxy = {
+  readonly name: string;
+  readonly process: PinnedProcess;
+  /** The URL that takes the place of the provider's. */
+  baseOf(api: TurnApi): string;
+  /** The output tokens in its own metrics. Absent if it has none. */
+  countedTokens?(): Promise<number>;
+};
+
+/** Adds up the samples that `series` captures from a page of Prometheus metrics. */
+export async function readSum(url: string, series: RegExp): Promise<number> {
+  const metrics = await (await fetch(url, { headers: { authorization: `Bearer ${API_KEY}` } })).text();
+  return [...metrics.matchAll(series)].reduce((total, [, value]) => total + Number(value), 0);
+}
