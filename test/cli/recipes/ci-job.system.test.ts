@@ -8,9 +8,10 @@ import { CHECKOUT, MOCK_URL, runOnLaptop } from './laptop.ts';
 const [WORKFLOW = ''] = readCommands('docs/guides/recipes.md', 'yaml').get('a-ci-job') ?? [];
 const [, install, agent] = parse(WORKFLOW).jobs.agent.steps;
 
-it('the job installs Flyball with the command that pack.system.test.ts runs', () => {
+it('the job and the README install Flyball with the command that pack.system.test.ts runs', () => {
   const [command] = install.run.split('\n');
-  expect(scriptOf('docs/start/quick-start.md#install')).toContain(`&& ${command})`);
+  expect(scriptOf('docs/start/quick-start.md#install')).toContain(`${command}\n`);
+  expect(scriptOf('README.md#flyball')).toContain(`${command}\n`);
 });
 
 it('the job writes its spending to the summary, and fails if its agent was not governed', async () => {
