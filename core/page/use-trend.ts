@@ -2,7 +2,7 @@
 // whether or not anybody looks at the web UI.
 
 import type { LimitRule } from '../policy/plan.ts';
-import { type LimitsSource, type Selection, selectMostUsed, toKeyView } from '../view/limit-view.ts';
+import { type KeySelection, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
 import type { KeyStanding } from '../view/standing.ts';
 import type { PageLimit, PageLimits } from './page-source.ts';
 
@@ -22,7 +22,7 @@ export class UseTrend {
   #sampledMs = 0;
 
   /** Records the most used keys of these budgets. Call it every `SAMPLE_MS`. */
-  sample(budgets: readonly LimitRule[], { entries, omittedKeys }: Selection, nowMs: number): void {
+  sample(budgets: readonly LimitRule[], { entries, omittedKeys }: KeySelection, nowMs: number): void {
     const kept = new Map<string, Sample[]>();
     for (const { rule, entry } of entries)
       if (entry?.budget !== undefined)

@@ -71,7 +71,7 @@ export function toAllLimits(source: LimitsSource): MostUsed {
 }
 
 /** The keys that a view shows, most used first, and the number of the others. */
-export type Selection = { readonly entries: readonly LimitEntry[]; readonly omittedKeys: number };
+export type KeySelection = { readonly entries: readonly LimitEntry[]; readonly omittedKeys: number };
 
 /** Selects the most used of any number of keys, in bounded memory. */
 export class MostUsedKeys {
@@ -82,7 +82,7 @@ export class MostUsedKeys {
     if (this.#entries.push(entry) > 4 * MAX_KEYS) this.select();
   }
 
-  select(): Selection {
+  select(): KeySelection {
     const used = ({ entry }: LimitEntry): number => entry?.standing.usedPercent ?? -1;
     this.#omittedKeys += this.#entries.sort((a, b) => used(b) - used(a)).splice(MAX_KEYS).length;
     return { entries: this.#entries, omittedKeys: this.#omittedKeys };
@@ -90,7 +90,7 @@ export class MostUsedKeys {
 }
 
 /** The most used keys of all rules. */
-export function selectMostUsed(source: LimitsSource): Selection {
+export function selectMostUsed(source: LimitsSource): KeySelection {
   const keys = new MostUsedKeys();
   for (const rule of source.rules) {
     let hasKeys = false;
