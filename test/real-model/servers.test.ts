@@ -222,7 +222,8 @@ describe.each(UPSTREAMS)('at %s', (upstream) => {
     const { out, err } = await flyball(['run', ...flags, '--', ...agent]);
     // The answer reached its cap, so that is the true count.
     expect(out).toContain('"finish_reason":"length"');
-    const [, mark, shown] = new RegExp(`${model}\\s+(?:\\S+\\s+){4}(~?)(\\d+)`).exec(err) ?? [];
+    const [, mark, shown] =
+      new RegExp(`${model}\\s+(?:\\S+\\s+){4}(?:~?\\d+ %\\s+)?(~?)(\\d+)`).exec(err) ?? [];
     expect(Number(shown), err).toBeLessThanOrEqual(maxTokens);
     expect(mark === '~' || Number(shown) === maxTokens, err).toBe(true);
   });
