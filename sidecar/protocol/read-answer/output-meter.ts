@@ -79,9 +79,9 @@ export class OutputMeter implements JsonVisitor {
     return true;
   }
 
-  /** A string in a truncated event has no end, so stop at the end of the event. */
+  /** A string in a truncated event has no end, and the scan may even find one in the bytes after the event. */
   private add(start: number, end: number): void {
-    this.outputBytes += Math.min(end, this.end) - start;
+    this.outputBytes += Math.max(0, Math.min(end, this.end) - start);
   }
 
   private deltaIn(bytes: Buffer, start: number, end: number): number {

@@ -38,3 +38,22 @@ describe('the output of a streamed answer', () => {
     expect(bytesIn(event.slice(0, event.indexOf(' three')))).toBe('one two'.length);
   });
 });
+
+// An event may lie in a reused buffer, so the bytes after its end are arbitrary.
+it.each([
+  '{"delta":{"type":"text_delta","text":"a\\"b"}}',
+  '{"choices":[{"delta":{"role":"assistant","tool_calls":[{"function":{"name":"ls"}}]}}]}',
+  '{"delta":"words"}',
+])('the size of a truncated %s does not depend on the bytes after it', (whole) => {
+  const sizeBefore = (event: string, after: string): number => {
+    const meter = new OutputMeter();
+    meter.addEvent(Buffer.from(event + after), 0, event.length);
+    return meter.outputBytes;
+  };
+  for (let length = 0; length <= whole.length; length++) {
+    const event = whole.slice(0, length);
+    const tails = [whole.slice(length), '"', '""', '":"x"}', ' "x":"y"}', '\\"'];
+    const sizes = tails.map((after) => sizeBefore(event, after));
+    expect(sizes, event).toEqual(tails.map(() => sizeBefore(event, '')));
+  }
+});
