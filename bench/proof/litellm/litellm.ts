@@ -31,7 +31,7 @@ export const LITELLM_ENV = {
 function versions(): string {
   const litellm = installedVersion('litellm', 'litellm');
   const python = outputOf(PYTHON, ['--version'], 'its Python does not run: delete .cache/proof/litellm');
-  return `LiteLLM ${litellm}, ${python}, ${redisVersion()}`;
+  return `LiteLLM ${litellm} on its Python path, ${python}, ${redisVersion()}`;
 }
 
 async function deploy(
