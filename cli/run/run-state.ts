@@ -14,7 +14,7 @@ import { SERVE_NAME, sharedBudgetFolder } from '../serve/shared-state.ts';
 type RunState = {
   /** The user's state folder, or undefined with --state or --control, which decide where budgets are kept. */
   readonly budgets: BudgetFolder | undefined;
-  /** Undefined if a control plane has the budgets. */
+  /** How a top-up reaches this run's budgets, or undefined if a control plane has them. */
   readonly topUps: TopUpRoute | undefined;
   /** Deletes the budgets that end with this run. Call it after the sidecar has closed. */
   forgetBudgets(): Promise<void>;

@@ -17,7 +17,7 @@ export type WatchedBudget = {
   readonly rule: LimitRule;
   readonly chain: Chain;
   readonly at: number;
-  /** Before the call. Undefined while only the budget's owner knows it. */
+  /** The balance before the call, or undefined while only the budget's owner knows it. */
   readonly balance: Balance | undefined;
 };
 

@@ -8,7 +8,7 @@ import { counted, type ReportBlock, toCount, toMarkdown } from '../../terminal/r
 import { toUsageTable } from '../../terminal/usage-table.ts';
 
 type EndedJob = {
-  /** Undefined if the joined sidecar is gone. */
+  /** The usage of the run, or undefined if the joined sidecar is gone. */
   readonly usage: readonly UsageRow[] | undefined;
   /** The lines that the terminal shows below the table. */
   readonly remarks: string;

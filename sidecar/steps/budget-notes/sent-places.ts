@@ -12,7 +12,7 @@ const MAX_PLACES = 8_192;
 export class SentPlaces {
   readonly #counts = new BoundedMap<number>(MAX_PLACES);
 
-  /** Undefined if this process knows of no request through the place. */
+  /** The number of requests through the place that have not failed, or undefined if this process knows of none. */
   countAt(place: SentPlace): number | undefined {
     return this.#counts.get(keyOf(place));
   }

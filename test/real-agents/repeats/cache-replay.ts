@@ -21,7 +21,7 @@ const PROMPT_FIELDS = [
 /** Claude Code's first system block changes in each request. Anthropic's API is assumed to read it as a header. */
 const ATTRIBUTION = 'x-anthropic-billing-header:';
 
-/** Cache markers are not part of a prompt, and a text equals a list of one text block. */
+/** Cache markers are not part of a prompt, and a string equals a list of one text block. */
 function promptOf(body: Buffer): string {
   const request = JSON.parse(String(body));
   return JSON.stringify(
