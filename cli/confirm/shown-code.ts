@@ -37,7 +37,15 @@ export function chooseConfirmation(
 ): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   if (setting !== 'code') return { kind: 'hash', sha256: setting.slice(HASH_PREFIX.length) };
-  return terminal.isErrOnScreen() ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
+  return canConfirm(setting, terminal) ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
+}
+
+/** False if this process would create a code that no terminal shows, so that nobody can confirm anything. */
+export function canConfirm(
+  setting: ConfirmationSetting | undefined,
+  terminal: Pick<Terminal, 'isErrOnScreen'>,
+): boolean {
+  return setting !== 'code' || terminal.isErrOnScreen();
 }
 
 /** The line that shows the code; '' if there is no code. */

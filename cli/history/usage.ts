@@ -193,17 +193,17 @@ function render(budgets: readonly UseRecord[], style: OutputStyle): string {
     const { label, unit } = partsOfRule(record.ruleId);
     const amountOf = (steps: number): string =>
       unit === 'USD' ? toDollars(steps) : String(unit === undefined ? steps : toAmountOf(unit, steps));
-    const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
-    const endMs = idleEnd?.atMs ?? periodEndMs;
-    const until = Number.isFinite(endMs)
-      ? new Date(endMs).toISOString()
-      : isOfRun(record)
-        ? 'end of run'
-        : 'forever';
+    const { used, mostAllowed, extras } = record;
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
-    return [label, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
+    return [label, keyOf(record), ...amounts.map(amountOf), unit ?? '', describeEnd(record)];
   });
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows, style).join('\n')}\n`;
+}
+
+function describeEnd(record: UseRecord): string {
+  const endMs = record.idleEnd?.atMs ?? record.periodEndMs;
+  if (Number.isFinite(endMs)) return new Date(endMs).toISOString();
+  return isOfRun(record) ? 'end of run' : 'forever';
 }
 
 /** The first two values of a key record how it was verified, and are not shown. */

@@ -6,6 +6,7 @@ import type { Terminal } from '../command/command.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { NO_STATE } from '../command/state-folder.ts';
 import { findLocalSidecars } from '../confirm/local-sidecars.ts';
+import { canConfirm } from '../confirm/shown-code.ts';
 import type { StandaloneOptions } from '../serve/in-process-sidecar.ts';
 import type { TopUpRoute } from '../serve/limit-notes.ts';
 import { hasBudget } from '../serve/policy-notes.ts';
@@ -29,10 +30,10 @@ export function runStateOf(
 ): RunState {
   const budgets = (state ?? control) === undefined ? sharedBudgetFolder(terminal, 'run') : undefined;
   const folder = state === NO_STATE ? undefined : (state ?? budgets?.path);
-  const canConfirm = confirmation !== 'code' || terminal.isErrOnScreen();
+  const topUps = { flags: toBudgetFlags(state), canConfirm: canConfirm(confirmation, terminal) };
   return {
     budgets,
-    topUps: control === undefined ? { flags: toBudgetFlags(state), canConfirm } : undefined,
+    topUps: control === undefined ? topUps : undefined,
     forgetBudgets: async () => {
       if (folder !== undefined && pod !== undefined)
         (await import('../budgets/run-budgets.ts')).forgetRunBudgets(folder, pod, Date.now());

@@ -3,10 +3,9 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { type Call, MAX_ID_LENGTH } from '../../core/call/call.ts';
-import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import { keyValueOf } from '../../core/key/member-rules.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
-import { policyOf } from '../../core/policy/plan.ts';
+import { ruleLabel } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { Standing } from '../../core/view/standing.ts';
@@ -214,7 +213,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
 /** `80 % of the limit groups/teams is used for claim:groups team-a`. */
 function describeUsage({ rule, usedPercent }: Standing, call: Call): string {
   const key = rule.per.map((part) => `${part} ${toPrintable(keyValueOf(rule, call, part), MAX_ID_LENGTH)}`);
-  const usage = `${usedPercent} % of the limit ${limitLabel(policyLabel(policyOf(rule)), rule.limit)} is used`;
+  const usage = `${usedPercent} % of the limit ${ruleLabel(rule)} is used`;
   return key.length === 0 ? usage : `${usage} for ${key.join(', ')}`;
 }
 

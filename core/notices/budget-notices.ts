@@ -1,9 +1,9 @@
 // Creates budget notices: one for each key, for the highest `warnAt` band that it has reached, or for being used up.
 
 import { toTimestamp } from '../common/timestamp.ts';
-import { limitLabel, policyLabel } from '../denial/denial.ts';
+import { policyLabel } from '../denial/denial.ts';
 import { describeAllowance, describeAmount, withCommas } from '../page/sentences.ts';
-import { type LimitRule, policyOf } from '../policy/plan.ts';
+import { type LimitRule, policyOf, ruleLabel } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import { type KeyStanding, toKeyByPart } from '../view/standing.ts';
 import { walkBudgets } from './budget-keys.ts';
@@ -86,7 +86,7 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
     },
     // A key that got an extra amount and has spent that too gets a new notice.
     occasion: `${common.occasion} ${whole}`,
-    cause: `The budget ${budgetOf(rule)}${whose} ${state}: ${used}.`,
+    cause: `The budget ${ruleLabel(rule)}${whose} ${state}: ${used}.`,
   };
 }
 
@@ -95,7 +95,7 @@ function toSummary(first: KeyStanding, level: Level, context: BudgetContext): No
   const common = toCommon(first, level.percent, context);
   const state = level.percent === USED_UP ? 'used up' : `reached ${level.percent} % of`;
   const unless = rule.overrides === undefined ? '' : ', unless overridden';
-  const budget = `${budgetOf(rule)} (each has ${toAllowance(rule, rule.shape.capacity)}${unless})`;
+  const budget = `${ruleLabel(rule)} (each has ${toAllowance(rule, rule.shape.capacity)}${unless})`;
   const who = rule.per.length === 1 ? `${rule.per[0]}s` : 'keys';
   return {
     ...common,
@@ -132,10 +132,6 @@ function toCommon(
 
 function untilOf({ budget }: KeyStanding): number {
   return budget?.endMs ?? Number.POSITIVE_INFINITY;
-}
-
-function budgetOf(rule: LimitRule): string {
-  return limitLabel(policyLabel(policyOf(rule)), rule.limit);
 }
 
 function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {

@@ -3,7 +3,7 @@
 import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
 import type { CustomValues, KeyPart } from '../call/call.ts';
 import { UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
-import type { PolicyName } from '../denial/denial.ts';
+import { limitLabel, type PolicyName, policyLabel } from '../denial/denial.ts';
 import { adaptingAt } from './adapting-limits.ts';
 import type {
   Adaptive,
@@ -95,6 +95,11 @@ export type SessionRule = Sessions & TenantScope & { readonly policy: PolicyName
 /** The policy that a rule comes from. */
 export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule): PolicyName {
   return { namespace, name: policy, revision };
+}
+
+/** The name of a rule's limit in text for people: see `limitLabel`. */
+export function ruleLabel(rule: LimitRule): string {
+  return limitLabel(policyLabel(policyOf(rule)), rule.limit);
 }
 
 /** The tool rules of one policy. */

@@ -1,8 +1,7 @@
 // The checks about the control plane that `/readyz` shows. Their texts are written for people.
 
 import { abbreviateList } from '../../core/common/abbreviate-list.ts';
-import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
-import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
+import { type LimitRule, ruleLabel } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { AppliedPolicies } from './control-policies.ts';
 import type { ReplicaCounts } from './link/control-link.ts';
@@ -91,6 +90,6 @@ function report(name: string, ok: boolean, detail: string): ReadinessCheck {
 const MAX_NAMES = 3;
 
 function namesOf(rules: readonly LimitRule[]): string {
-  const names = [...new Set(rules.map((rule) => limitLabel(policyLabel(policyOf(rule)), rule.limit)))];
+  const names = [...new Set(rules.map(ruleLabel))];
   return abbreviateList(names, MAX_NAMES);
 }

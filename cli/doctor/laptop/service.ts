@@ -10,7 +10,7 @@ import { SERVE_NAME } from '../../serve/shared-state.ts';
 type Service = {
   /** Its address. If the service of the recipe is down, this is where it should be. */
   readonly origin: URL;
-  /** Where the recipe puts its policies. Undefined if it is another service. */
+  /** Where the recipe puts its policies, or undefined for another service. */
   readonly policies: string | undefined;
 };
 

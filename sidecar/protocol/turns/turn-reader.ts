@@ -20,7 +20,7 @@ export const MAX_PIECES = 1_024;
 export type ReadTurn = ConversationTurn & {
   /** A hash of the first message of the user. Stored quarantines name it, so its function must not change. */
   readonly opening: number;
-  /** Undefined if the last turn is too long to read. */
+  /** The link to the previous call of the conversation, or undefined if the last turn is too long to read. */
   readonly link?: TurnLink | undefined;
   /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;
