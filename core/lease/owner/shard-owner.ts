@@ -39,7 +39,7 @@ export type SidecarAtOwner = {
   readonly counts: ReadonlyMap<string, RequestCount>;
 };
 
-/** Bounds for all shards of a replica together. docs/kubernetes/security.md#memory-bounds lists the memory that they need. */
+/** Bounds for all shards of a replica together. docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
