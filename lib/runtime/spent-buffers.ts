@@ -36,6 +36,18 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
   collect({ type: 'minor' });
 }
 
+/** Runs a full collection if the process has more resident memory than this. That blocks it for tens of milliseconds. */
+export function collectAbove(residentBytes: number): void {
+  if (process.memoryUsage.rss() <= residentBytes) return;
+  collect ??= tuneCollector();
+  collect();
+}
+
+/** Frees the memory without waiting for a collection, and detaches its views. No I/O on it may be pending. */
+export function freeBuffer(memory: ArrayBuffer): void {
+  memory.transfer(0);
+}
+
 /** Cached code is valid only under the original flags, so they are changed late: docs/adr/0053-memory-and-start.md. */
 function tuneCollector(): NodeJS.GCFunction {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');

@@ -1,4 +1,7 @@
 // One request's part of the memory for bodies (body-memory.ts), from before its body is read until its answer is sent.
+//
+// The body's buffer is reused only if each of its writes had completed when the upstream responded, and no follow-up
+// request is under way. A request that ends in any other state leaves its buffer to the garbage collector.
 
 import type { Call } from '../../../core/call/call.ts';
 import { subjectOf } from '../../../core/call/subject.ts';
@@ -50,6 +53,10 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   #work: Promise<unknown> | undefined;
   /** Set while the body is spare. */
   #drop: (() => void) | undefined;
+  /** The result of `allocate`, for as long as it may become reusable. */
+  #buffer: Buffer<ArrayBuffer> | undefined;
+  /** The capacity of that buffer beyond the body. */
+  #unusedBytes = 0;
 
   /** The claim of this request. If it has one already, `host` takes it over. */
   static of(context: ProxyContext, messages: Messages, host: ClaimHost): BodyClaim {
@@ -89,6 +96,17 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     });
   }
 
+  allocate(length: number): Buffer {
+    this.#buffer = this.#context.bodyMemory.allocate(length);
+    this.#unusedBytes = this.#buffer.buffer.byteLength - length;
+    return this.#buffer;
+  }
+
+  /** Call this before `answered` if a write of the body may be pending, or if anything but `drop`'s owner may read it. */
+  preventReuse(): void {
+    this.#buffer = undefined;
+  }
+
   /** Reserves the memory to edit a body of this size. False if there is none now. */
   mayCopy(bodyBytes: number): boolean {
     if (bodyBytes <= READ_AHEAD_BYTES) return true;
@@ -102,7 +120,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
 
   /** The body has been read. From now on the request keeps these bytes to send, and their copies. */
   keep(sentBytes: number, { decodedBytes = 0, copiedBytes = 0 }: BodyCopies): void {
-    this.#keptBytes = Math.max(sentBytes + decodedBytes, COPIES * copiedBytes);
+    this.#keptBytes = Math.max(sentBytes + this.#unusedBytes + decodedBytes, COPIES * copiedBytes);
     this.#count('busy');
   }
 
@@ -114,8 +132,10 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   /** The answer has begun. The body is released, unless it is still useful: then `drop` may be called later. */
   answered(drop: (() => void) | undefined): void {
     if (this.#claim === undefined || this.#messages.body.isRetained) return;
-    if (drop === undefined) this.release();
-    else this.#count('spare');
+    if (drop === undefined) {
+      this.#recycle();
+      this.release();
+    } else this.#count('spare');
     this.#drop = drop;
   }
 
@@ -137,6 +157,19 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   }
 
   release(): void {
+    if (this.#drop !== undefined) this.#recycle();
+    this.#buffer = undefined;
+    this.#endClaim();
+  }
+
+  #recycle(): void {
+    const buffer = this.#buffer;
+    this.#buffer = undefined;
+    // Deferred, because functions that are on the stack may still read the body.
+    if (buffer !== undefined) queueMicrotask(() => this.#context.bodyMemory.recycle(buffer));
+  }
+
+  #endClaim(): void {
     this.#expectedBytes = 0;
     if (this.#claim === undefined) return;
     clearTimeout(this.#deadline);
@@ -183,7 +216,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   /** A small body is part of what any open connection takes, unless it is held. */
   #count(use: 'busy' | 'held' | 'spare'): void {
     const bytes = this.#keptBytes;
-    this.release();
+    this.#endClaim();
     const headBytes = use === 'held' ? sizeOf(this.#messages.request.fields, 32) : 0;
     if (use === 'held' || bytes > READ_AHEAD_BYTES)
       this.#claim = this.#context.bodyMemory.count(this, use, bytes + headBytes);

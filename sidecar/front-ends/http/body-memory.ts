@@ -3,10 +3,17 @@
 //
 // Invariant: a request that waits has no part of the budget, and one that has a part never waits for more. An answer
 // does, but the largest waits only for claims that end without it. So claims cannot block each other.
+//
+// Idle buffers take only what the claims leave of the budget, so they never make a request wait.
 
 import type { FairnessSubject } from '../../../core/call/subject.ts';
+import { collectAbove } from '../../../lib/runtime/spent-buffers.ts';
+import { BufferPool } from './buffer-pool.ts';
 
 const MIB = 2 ** 20;
+
+/** What the process needs for itself and its connections. */
+const PROCESS_BYTES = 128 * MIB;
 
 /**
  * The budget in a process with this memory limit. The rest is for the process itself, its connections, and bodies that
@@ -14,7 +21,7 @@ const MIB = 2 ** 20;
  */
 export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number {
   if (limitBytes === 0 || limitBytes > 2 ** 50) return Math.max(512 * MIB, 8 * maxBodyBytes);
-  return Math.max(16 * MIB, Math.floor((limitBytes - 128 * MIB) * (2 / 3)));
+  return Math.max(16 * MIB, Math.floor((limitBytes - PROCESS_BYTES) * (2 / 3)));
 }
 
 /** The most that one claim counts for. So a body of any allowed size can pass, and small ones pass beside it. */
@@ -22,6 +29,9 @@ const LARGEST_SHARE = 3 / 4;
 
 /** What the claims that wait may have buffered in all, beside the budget. */
 const WAITING_SHARE = 1 / 8;
+
+/** Reading a body with a claim of this size takes about as long as a full garbage collection. */
+const HUGE_CLAIM_BYTES = 16 * MIB;
 
 /**
  * - busy: the body is being read, decided or sent. It keeps its memory.
@@ -58,12 +68,25 @@ export class BodyMemory {
   /** The claims that are answers, and those of them that are paused, with what resumes them. */
   readonly #answers = new Set<Claim>();
   readonly #paused = new Map<Claim, () => void>();
+  readonly #pool: BufferPool;
   #bytes = 0;
   #isDue = false;
   #isDraining = false;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, pool = new BufferPool()) {
     this.#maxBytes = maxBytes;
+    this.#pool = pool;
+  }
+
+  /** Returns a buffer for a body that has a claim. See `BufferPool.acquire`. */
+  allocate(length: number): Buffer<ArrayBuffer> {
+    return this.#pool.acquire(length);
+  }
+
+  /** Keeps a buffer for a later body, if the budget has room. See `BufferPool.release`. */
+  recycle(buffer: Buffer<ArrayBuffer>): void {
+    this.#pool.release(buffer);
+    this.#pool.shrinkTo(this.#maxBytes - this.#bytes);
   }
 
   /** Counts bytes that are in memory already. Beyond the budget, claims are evicted before more is read. */
@@ -79,6 +102,7 @@ export class BodyMemory {
     if (instead === undefined && this.#waiting.size > 0) return undefined;
     if (moreBytes > 0 && !this.#evictSpare(moreBytes, instead)) return undefined;
     this.release(instead);
+    this.#collectBefore(moreBytes);
     return this.count(claimant, instead?.use === 'held' ? 'held' : 'busy', bytes);
   }
 
@@ -93,6 +117,7 @@ export class BodyMemory {
   /** Counts the most that an answer has taken, so that the largest stays the largest. It is never evicted. */
   countAnswer(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
     this.#answers.add(claim);
+    this.#collectBefore(this.#capped(bytes) - claim.bytes);
     this.#bytes -= claim.bytes;
     claim.bytes = Math.max(claim.bytes, this.#capped(bytes));
     this.#take(claim);
@@ -120,6 +145,7 @@ export class BodyMemory {
 
   /** Call this every second. */
   tick(): void {
+    this.#pool.tick();
     if (this.#isPressed) for (const claimant of claimantsOf(this.#claims)) claimant?.pressed?.();
   }
 
@@ -146,9 +172,15 @@ export class BodyMemory {
     return Math.min(bytes, Math.floor(LARGEST_SHARE * this.#maxBytes));
   }
 
+  /** Ended claims leave garbage, and V8 does not know how close its buffers bring the process to its memory limit. */
+  #collectBefore(moreBytes: number): void {
+    if (moreBytes >= HUGE_CLAIM_BYTES) collectAbove(PROCESS_BYTES + this.#maxBytes - moreBytes);
+  }
+
   #take(claim: Claim): void {
     this.#claims.add(claim);
     this.#bytes += claim.bytes;
+    this.#pool.shrinkTo(this.#maxBytes - this.#bytes);
     this.#balanceSoon();
   }
 
@@ -163,8 +195,11 @@ export class BodyMemory {
         this.#isDue = false;
       }
       const growing = this.#paused.size > 0 ? this.#growing() : this.#answers;
-      for (const [answer, resume] of [...this.#paused])
-        if (growing.has(answer) && this.#paused.delete(answer)) resume();
+      for (const [answer, resume] of [...this.#paused]) {
+        if (!growing.has(answer) || !this.#paused.delete(answer)) continue;
+        this.#collectBefore(answer.bytes);
+        resume();
+      }
     });
   }
 
@@ -190,6 +225,7 @@ export class BodyMemory {
     claim.use = 'busy';
     claim.granted = undefined;
     this.#take(claim);
+    this.#collectBefore(claim.bytes);
     granted?.();
   }
 

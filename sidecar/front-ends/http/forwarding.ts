@@ -84,6 +84,7 @@ export class Forwarding implements ResponseHandler {
   #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
   #transfer: Transfer | undefined;
+  #attempts = 0;
   #wasSent = false;
   #reader: UsageReader | undefined;
   #status = 0;
@@ -117,6 +118,11 @@ export class Forwarding implements ResponseHandler {
     return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
   }
 
+  /** See `Transfer.isFlushed`. False after a second attempt, because a write of the first may still be pending. */
+  get isFlushed(): boolean {
+    return this.#attempts === 1 && this.#transfer?.isFlushed === true;
+  }
+
   /** Sends the request. */
   start(): void {
     const { calls, relay } = this.#forwarded;
@@ -129,6 +135,7 @@ export class Forwarding implements ResponseHandler {
   #send(request: OutgoingRequest): Transfer {
     const { dispatcher } = this.#forwarded.upstream;
     const trial = this.#sending?.trial;
+    this.#attempts += 1;
     if (trial === undefined) return dispatcher.dispatch(this.#lend(request), this);
     const { onRejected } = trial;
     return dispatchWithFallback(dispatcher, this.#lend(trial.toRequest(request, this.#asksForUsage)), this, {

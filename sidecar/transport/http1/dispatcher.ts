@@ -58,6 +58,8 @@ export interface ResponseHandler {
 export interface Transfer {
   /** Its connection closes with the client's, so the response cannot be read after the client has left. */
   readonly endsWithClient?: boolean;
+  /** True if the OS has the whole request, so that no write refers to its body. Absent if that cannot be known. */
+  readonly isFlushed?: boolean;
   /** Stops reading the response body. The time paused does not count towards the timeouts. */
   pause(): void;
   resume(): void;

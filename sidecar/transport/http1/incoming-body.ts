@@ -25,6 +25,8 @@ export interface BodySource {
 export interface BodyGate {
   /** Calls `granted` when so many bytes may be read, synchronously if possible. Otherwise it ends the request. */
   reserve(bytes: number, granted: () => void): void;
+  /** Returns the buffer for a reserved body of this length. Its content is arbitrary. */
+  allocate(length: number): Buffer;
   /** The request no longer keeps the body. */
   release(): void;
   /** Keeps the reservation until this work has ended, even if the request ends first. `work` must not reject. */
@@ -149,9 +151,11 @@ export class IncomingBody {
 
   /** Called by the connection with the bytes that have arrived. */
   push(data: Buffer, isLast: boolean): void {
-    countBuffer(data, this.#waitingBytes);
     const whole = this.#whole;
-    if (whole !== undefined && data.buffer !== whole.buffer) data.copy(whole, this.#waitingBytes);
+    if (whole === undefined || data.buffer !== whole.buffer) {
+      countBuffer(data, this.#waitingBytes);
+      if (whole !== undefined) data.copy(whole, this.#waitingBytes);
+    }
     if (whole === undefined || this.#waitingBytes === 0) this.#list(data, isLast);
     this.#waitingBytes += data.length;
     this.#isComplete = isLast;
@@ -190,7 +194,7 @@ export class IncomingBody {
   #allocateWhole(): Buffer | undefined {
     const { framing } = this;
     if (framing === 'chunked' || framing <= READ_AHEAD_BYTES || framing > this.#roomBytes) return undefined;
-    const whole = Buffer.allocUnsafeSlow(framing);
+    const whole = this.gate?.allocate(framing) ?? Buffer.allocUnsafeSlow(framing);
     let at = 0;
     for (const piece of this.#pieces) at += piece.copy(whole, at);
     this.#pieces = at === 0 ? [] : [whole.subarray(0, at)];

@@ -65,6 +65,10 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     this.onReady();
   }
 
+  get isFlushed(): boolean {
+    return this.#sender?.isFlushed === true;
+  }
+
   pause(): void {
     this.#isPaused = true;
     this.#connection?.socket.pause();

@@ -52,6 +52,11 @@ export class RequestSender {
     return this.#keepsAlive && this.#hasEnded;
   }
 
+  /** See `Transfer.isFlushed`. */
+  get isFlushed(): boolean {
+    return this.#hasEnded && this.#socket.writableLength === 0;
+  }
+
   /** Writes the available part of the body, unless the upstream applies backpressure. */
   send(): void {
     if (!this.#mayWrite()) return;
