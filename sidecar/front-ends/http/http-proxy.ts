@@ -11,6 +11,7 @@ import { createHeaderRoles } from '../../identity/header-roles.ts';
 import { SubagentTree } from '../../identity/subagent-tree.ts';
 import { KnownRuns } from '../../protocol/json/known-runs.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { OfferCache } from '../../steps/model-tools/offer-cache.ts';
 import { ToolCatalog } from '../../steps/model-tools/tool-catalog.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
 import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
@@ -32,6 +33,7 @@ export type HttpProxyOptions = Omit<
   | 'callers'
   | 'toolServers'
   | 'toolCatalog'
+  | 'offerCache'
   | 'jobs'
   | 'abandoned'
   | 'bodyMemory'
@@ -83,6 +85,7 @@ export class HttpProxy {
       bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       toolCatalog: new ToolCatalog(options.log),
+      offerCache: new OfferCache(),
       knownRuns: new KnownRuns(),
       rejectedEdits: new RejectedEdits(),
       toolServers: new ToolServers(options, this.#open),

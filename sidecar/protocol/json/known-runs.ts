@@ -1,8 +1,8 @@
 // Recognizes runs of items that an earlier document had, wherever they now stand. It keeps digests, and no bytes.
 
-import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
+import { Digest, MAX_DIGESTED_BYTES } from './digest.ts';
 import type { Item } from './json-scan.ts';
 
 /** Items with nothing but commas and white space between them. */
@@ -11,10 +11,15 @@ export type Run = { readonly bytes: number; readonly items: readonly Item[] };
 /** Where a run stands. `depth` is the number of containers around it. */
 export type RunStart = { readonly bytes: Buffer; readonly start: number; readonly depth: number };
 
-type Kept = { readonly run: Run; readonly scope: string; readonly tag: Buffer; readonly weight: number };
+type Kept = {
+  readonly run: Run;
+  readonly scope: string;
+  readonly depth: number;
+  readonly digest: Digest;
+  readonly weight: number;
+};
 
-/** The digest of a run this long takes half a millisecond. */
-export const MAX_RUN_BYTES = 2 * 2 ** 20;
+export const MAX_RUN_BYTES = MAX_DIGESTED_BYTES;
 /** Shorter runs are read as fast as they are recognized. */
 const MIN_RUN_BYTES = 4 * 1_024;
 /** An item weighs 1, and takes about 300 bytes with all that readers remember of it. */
@@ -26,19 +31,14 @@ const SAMPLE_BYTES = 8;
 const EDGE_BYTES = 128;
 /** After so many wrong candidates, the rest of a document is read in full. */
 const MAX_MISTAKES = 16;
-const NONCE_BYTES = 12;
 
 /**
  * The runs that were used last, of all callers.
  *
- * Sampled bytes only find a candidate. It counts if its scope and the GMAC of all its bytes are equal. GMAC is 15 times
- * as fast as SHA-256 on a CPU without SHA instructions. The nonce is the depth. It may repeat, because neither the key
- * nor a tag ever leaves this object: two inputs of at most MAX_RUN_BYTES then agree with a chance below 2^-110.
+ * Sampled bytes only find a candidate. It counts if its scope, its depth and the digest of all its bytes are equal.
  */
 export class KnownRuns {
   readonly minBytes: number;
-  /** Made for the first run, so that a sidecar starts without node:crypto. */
-  #key: KeyObject | undefined;
   readonly #kept: BoundedMap<Kept, number>;
 
   constructor(minBytes = MIN_RUN_BYTES, maxWeight = MAX_WEIGHT) {
@@ -58,7 +58,7 @@ export class KnownRuns {
           if (mistakes === MAX_MISTAKES) break;
           const kept = this.#kept.get(key);
           if (kept?.scope !== scope) continue;
-          if (timingSafeEqual(kept.tag, this.#tagOf(place, kept.run))) {
+          if (kept.depth === place.depth && kept.digest.matches(bytesOf(place, kept.run))) {
             this.#kept.setNewest(key, kept);
             return kept.run;
           }
@@ -71,7 +71,13 @@ export class KnownRuns {
         const key = this.#keysAt(place, seed, run.bytes).at(-1);
         if (key === undefined || run.bytes > MAX_RUN_BYTES) return;
         const weight = run.items.reduce((sum, { parts }) => sum + 1 + parts.length, runWeight);
-        this.#kept.setNewest(key, { run, scope, tag: this.#tagOf(place, run), weight });
+        this.#kept.setNewest(key, {
+          run,
+          scope,
+          depth: place.depth,
+          digest: new Digest(bytesOf(place, run)),
+          weight,
+        });
       },
     };
   }
@@ -92,13 +98,10 @@ export class KnownRuns {
     }
     return keys;
   }
+}
 
-  #tagOf({ bytes, start, depth }: RunStart, run: Run): Buffer {
-    this.#key ??= createSecretKey(randomBytes(16));
-    const cipher = createCipheriv('aes-128-gcm', this.#key, Buffer.allocUnsafe(NONCE_BYTES).fill(depth));
-    cipher.setAAD(bytes.subarray(start, start + run.bytes)).final();
-    return cipher.getAuthTag();
-  }
+function bytesOf({ bytes, start }: RunStart, run: Run): Buffer {
+  return bytes.subarray(start, start + run.bytes);
 }
 
 export interface RunFinder {

@@ -1,6 +1,7 @@
 // A request body that can be edited field by field. What is unchanged keeps its bytes, and with them the
 // order of its keys and the digits of its numbers.
 
+import { Digest, MAX_DIGESTED_BYTES } from '../json/digest.ts';
 import { isMap, listOf, parseExactly } from '../json/json.ts';
 import { takeValue } from '../json/json-fields.ts';
 import { scanAgain } from '../json/json-outline.ts';
@@ -14,10 +15,22 @@ const OPEN_OBJECT = 0x7b;
 /** How far below a field an edit may lie. Whatever is deeper is kept or written as a whole. */
 const EDIT_DEPTH = 6;
 
+/** Shorter fields, such as a `tool_choice`, are compared faster than they are digested. */
+const MIN_DIGESTED_BYTES = 64;
+
+/** All that was read of a document. Code that reads only this has the same result for any document that `matches`. */
+export type DocumentReads = {
+  /** The JSON of each field as latin1, or its digest; undefined if the field is absent. */
+  readonly fields: readonly (readonly [name: string, content: Digest | string | undefined])[];
+  readonly searches: readonly (readonly [text: string, isFound: boolean])[];
+};
+
 export class RequestDocument {
   readonly #body: Buffer;
   readonly #fields: Map<string, Buffer>;
   readonly #values = new Map<string, unknown>();
+  /** What was read since `trackReads`. An edit ends the tracking. */
+  #tracked: { readonly names: Set<string>; readonly searches: Map<string, boolean> } | undefined;
   readonly #sources = new WeakMap<object, Buffer>();
   #isChanged = false;
 
@@ -29,12 +42,15 @@ export class RequestDocument {
 
   /** Whether the body, as it arrived, has this text. */
   includes(text: string): boolean {
-    return hasText(this.#body, text);
+    const isFound = hasText(this.#body, text);
+    this.#tracked?.searches.set(text, isFound);
+    return isFound;
   }
 
   /** Returns undefined if the field is absent. Do not mutate the result. */
   get(name: string): unknown {
     const bytes = this.#fields.get(name);
+    this.#tracked?.names.add(name);
     if (bytes !== undefined && !this.#values.has(name)) this.#values.set(name, this.#parse(bytes));
     return this.#values.get(name);
   }
@@ -47,6 +63,7 @@ export class RequestDocument {
     for (const item of [given].flat())
       if (isMap(item) && !kept.has(item)) this.#keepSources(item, this.#sources.get(item), EDIT_DEPTH);
     this.#isChanged = true;
+    this.#tracked = undefined;
     this.#values.set(name, value);
     if (value === undefined) this.#fields.delete(name);
     else this.#fields.set(name, this.#write(value, EDIT_DEPTH));
@@ -55,6 +72,31 @@ export class RequestDocument {
   /** Returns the original buffer if nothing was changed. */
   toBytes(): Buffer {
     return this.#isChanged ? toObject([...this.#fields]) : this.#body;
+  }
+
+  /** Starts to track what is read, for `trackedReads`. */
+  trackReads(): void {
+    this.#tracked = { names: new Set(), searches: new Map() };
+  }
+
+  /** What was read since `trackReads`; undefined if the document was edited meanwhile, or if a field is too large. */
+  trackedReads(): DocumentReads | undefined {
+    if (this.#tracked === undefined) return undefined;
+    const { names, searches } = this.#tracked;
+    const read = Array.from(names, (name) => [name, this.#fields.get(name)] as const);
+    if (read.some(([, bytes]) => bytes !== undefined && bytes.length > MAX_DIGESTED_BYTES)) return undefined;
+    const toContent = (bytes: Buffer): Digest | string =>
+      bytes.length < MIN_DIGESTED_BYTES ? bytes.toString('latin1') : new Digest(bytes);
+    return {
+      fields: read.map(([name, bytes]) => [name, bytes && toContent(bytes)]),
+      searches: [...searches],
+    };
+  }
+
+  /** Whether these reads of another document would have the same results in this one. Parses nothing. */
+  matches({ fields, searches }: DocumentReads): boolean {
+    for (const [name, content] of fields) if (!hasContent(this.#fields.get(name), content)) return false;
+    return searches.every(([text, isFound]) => this.includes(text) === isFound);
   }
 
   /** `bytes` is a part of the body. */
@@ -101,6 +143,12 @@ export class RequestDocument {
     const fields = Object.entries(value).filter(([, field]) => field !== undefined);
     return toObject(fields.map(([name, field]) => [name, write(field)]));
   }
+}
+
+function hasContent(bytes: Buffer | undefined, content: Digest | string | undefined): boolean {
+  if (bytes === undefined || content === undefined) return bytes === content;
+  if (typeof content !== 'string') return content.matches(bytes);
+  return bytes.length === content.length && bytes.toString('latin1') === content;
 }
 
 function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {

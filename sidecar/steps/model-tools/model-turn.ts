@@ -16,9 +16,11 @@ import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { Withholding } from './answer-filter.ts';
 import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
+import type { OfferCache, RequestOffers } from './offer-cache.ts';
 import type { RecordStore } from './record-store.ts';
 import type { ParameterLookup, ToolCatalog } from './tool-catalog.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
+import { NO_TOOLS, readToolSet } from './tool-set.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
 /** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
@@ -30,6 +32,7 @@ const MAX_NAMED = 32;
 export type TurnContext = AdmissionContext & {
   readonly withheld: RecordStore;
   readonly toolCatalog: ToolCatalog;
+  readonly offerCache: OfferCache;
   readonly maxBodyBytes: number;
 };
 
@@ -206,7 +209,7 @@ export class ModelTurn implements ResponseGuard {
   get #decider(): ToolDecisions {
     this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), (names) => {
       // A response that is fetched later has no request with tools.
-      this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, []);
+      this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
       return this.#parametersOf(names);
     });
     return this.#decisions;
@@ -232,32 +235,67 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #filterOffers(): Denial | undefined {
-    const { readsToolCallsInAnswers, policies } = this.#context.governor.active;
-    if (!readsToolCallsInAnswers) return undefined;
+    const { governor, offerCache } = this.#context;
+    if (!governor.active.readsToolCallsInAnswers) return undefined;
+    const { restrictsActions } = governor.active.policies.toolPolicies;
+    const caller = this.#host.toCaller();
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.
-    const offers = new ToolDecisions(this.#context, this.#host.toCaller());
+    const decisions = new ToolDecisions(this.#context, caller);
+    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, restrictsActions]);
+    const cached = offerCache.find(scope, this.#request);
+    if (cached?.offers.every((offer) => decisions.denialOf(offer) === undefined)) {
+      this.#learn(cached);
+      return undefined;
+    }
+    this.#request.trackReads();
+    const { offers, hasForced, denial } = this.#removeDenied(decisions);
+    const read = {
+      offers,
+      toolSet: restrictsActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
+    };
+    // After a denied tool, a dialect may leave others unread.
+    if (this.#removed.size === 0) offerCache.add(scope, this.#request, read);
+    this.#learn(read);
+    return denial;
+  }
+
+  #learn({ offers, toolSet }: RequestOffers): void {
     this.#alwaysRun = [];
-    const offered: Offer[] = [];
+    for (const { names, isAlwaysRun, unknownType } of offers) {
+      if (isAlwaysRun) this.#alwaysRun.push(names);
+      if (unknownType) this.#reportUnknown(unknownType);
+    }
+    if (toolSet !== undefined)
+      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, toolSet);
+  }
+
+  /** Parses the request's tools, and removes the denied ones. The request is denied if it forces one of those. */
+  #removeDenied(decisions: ToolDecisions): {
+    offers: Offer[];
+    hasForced: boolean;
+    denial: Denial | undefined;
+  } {
+    const offers: Offer[] = [];
     let hasForced = false;
     let ofFirst: Denial | undefined;
     let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
-      if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
-      if (offer.unknownType) this.#reportUnknown(offer.unknownType);
-      offered.push(offer);
+      offers.push(offer);
       hasForced ||= isForced;
-      const offerDenial = offer.isFixed ? undefined : offers.denialOf(offer);
+      const offerDenial = decisions.denialOf(offer);
       if (offerDenial === undefined) return true;
       this.#removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= offerDenial;
       if (isForced) ofForced ??= offerDenial;
       return false;
     });
-    if (policies.toolPolicies.restrictsActions)
-      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, offered, hasForced);
     const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
     const advice = 'The request forces this tool: let the model choose.';
-    return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };
+    return {
+      offers,
+      hasForced,
+      denial: recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() },
+    };
   }
 
   #withhold(

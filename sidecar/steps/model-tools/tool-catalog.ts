@@ -1,14 +1,12 @@
 // What one sidecar has learned about the tools that agents offer to models. It warns once about each thing that tool
 // rules cannot see into.
 
-import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import { isRecognizedByName } from '../../../core/policy/restriction.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
-import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
 import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
+import type { ToolSet } from './tool-set.ts';
 import { UnrecognizedTools } from './unrecognized-tools.ts';
 
 /** The parameters of a tool with these names that can perform an action; undefined if it has none. */
@@ -38,34 +36,20 @@ export class ToolCatalog {
       );
   }
 
-  /**
-   * Reads the schemas of the tools in one request. `isForced` is true if the request names the tool to call. The result
-   * also knows the tools of the agent's earlier requests.
-   */
-  learn(agent: string, offers: readonly Offer[], isForced = false): ParameterLookup {
-    const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
-    const found = new Map<string, readonly ActionParameter[]>();
-    for (const { names, schema, description } of own) {
-      if (schema === undefined) continue;
-      // Namespaces may have tools of the same name.
-      const key = keyOf(agent, names);
-      const tool = { name: names[0] ?? '', description, schema };
-      const { parameters, isComplete } = findActionParameters(tool, found.get(key));
-      if (!isComplete) this.#reportPartial(agent, names);
-      found.set(key, parameters);
+  /** Records the tools of one request. The result also knows the tools of the agent's earlier requests. */
+  learn(agent: string, toolSet: ToolSet): ParameterLookup {
+    for (const names of toolSet.partial) this.#reportPartial(agent, names);
+    for (const [key, parameters] of toolSet.parameters) {
       if (parameters.length > 0) this.#parameters.setNewest(key, parameters);
       else this.#parameters.delete(key);
     }
-    const hasRecognized = own.some(
-      ({ names }) => isRecognizedByName(names) || Boolean(found.get(keyOf(agent, names))?.length),
-    );
-    const onCall = this.#unrecognized.check(agent, { offers: own, hasRecognized, isForced });
+    const onCall = this.#unrecognized.check(agent, toolSet);
     return (names) => {
       onCall?.();
       // The last name is the one that the model wrote. OpenClaw repairs it, and runs the tool with an earlier one.
       const parameters = names
         .map((name) => keyOf(agent, [name]))
-        .map((key) => found.get(key) ?? this.#parameters.get(key))
+        .map((key) => toolSet.parameters.get(key) ?? this.#parameters.get(key))
         .findLast(Boolean);
       return parameters?.length ? parameters : undefined;
     };

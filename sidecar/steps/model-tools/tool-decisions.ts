@@ -159,7 +159,8 @@ export class ToolDecisions {
    * The reason to remove this tool from the request; undefined if it may stay. Tools that the provider runs are checked
    * now, because they cannot be withheld later.
    */
-  denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
+  denialOf({ names, isRunByProvider, isFixed }: Offer): Denial | undefined {
+    if (isFixed) return undefined;
     const { toolPolicies } = this.#context.governor.active.policies;
     if (!isRunByProvider) {
       if (!toolPolicies.hidesTools) return undefined;

@@ -4,18 +4,11 @@ import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
-import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
-import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
+import { isNew, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
+import type { ToolSet } from './tool-set.ts';
 
 /** The most tools that a warning names. */
 const MAX_NAMED = 8;
-
-/** The tools of one request that the agent runs. `isForced` is true if the request names the tool to call. */
-type ToolSet = {
-  readonly offers: readonly Offer[];
-  readonly hasRecognized: boolean;
-  readonly isForced: boolean;
-};
 
 /**
  * Reports each set of tools once, unless all its tools were reported or were offered beside a recognized one, as those
@@ -34,8 +27,7 @@ export class UnrecognizedTools {
   }
 
   /** If the warning depends on the response, returns a function to call when the model calls a tool. */
-  check(agent: string, { offers, hasRecognized, isForced }: ToolSet): (() => void) | undefined {
-    const keys = offers.map(({ names }) => keyOf(agent, names));
+  check(agent: string, { names, keys, hasRecognized, isForced }: ToolSet): (() => void) | undefined {
     const [first] = keys;
     if (first === undefined) return undefined;
     const isRepeated = this.#lastSingle.get(agent) === first;
@@ -43,7 +35,7 @@ export class UnrecognizedTools {
     else this.#lastSingle.delete(agent);
     if (hasRecognized) this.#remember(keys);
     if (hasRecognized || keys.every((key) => this.#familiar.has(key))) return undefined;
-    const name = describe(offers);
+    const name = describe(names);
     const warn = (): void => this.#warn(agent, name, keys);
     if (keys.length === 1 && !isRepeated) return isForced ? undefined : warn;
     warn();
@@ -64,7 +56,7 @@ export class UnrecognizedTools {
   }
 }
 
-function describe(offers: readonly Offer[]): string {
-  const toolNames = offers.map(({ names }) => toPlainName(names.at(-1) ?? ''));
+function describe(tools: ToolSet['names']): string {
+  const toolNames = tools.map((names) => toPlainName(names.at(-1) ?? ''));
   return abbreviateList(toolNames, MAX_NAMED);
 }

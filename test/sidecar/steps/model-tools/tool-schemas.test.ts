@@ -51,6 +51,23 @@ it.each<[Form, object, (args: object) => object]>([
   expect(warnings).toEqual([]);
 });
 
+it.each<[string, object]>([
+  ['a schema of the same length', { tools: [{ name, input_schema: schema }] }],
+  ['a tool that a message adds', { messages: [{ role: 'system', content: [addition] }] }],
+])('the tools of an earlier request do not hide %s', async (_, change) => {
+  const { exchange } = await startWith(NO_DELETES);
+  const harmless = {
+    tools: [{ name, input_schema: { ...schema, properties: { commentLine: { type: 'string' } } } }],
+  };
+  const changed = { ...harmless, ...change };
+  const isDenied: boolean[] = [];
+  for (const request of [harmless, changed, harmless, changed]) {
+    const { text } = await exchange(PLAIN.anthropic, request, toBlocks({ commandLine: 'rm a' }));
+    isDenied.push(text.includes('does not allow deleting files'));
+  }
+  expect(isDenied).toEqual([false, true, false, true]);
+});
+
 const BOX = { name, description: 'Run a shell command' };
 const INPUT = { type: 'object', properties: { input: { type: 'string' } } };
 

@@ -1,0 +1,47 @@
+// Remembers the tools of recent requests. An agent offers the same ones in every turn, and parsing them and their
+// schemas would be the most expensive part of tool rules. Rules are still applied to each tool of each request.
+
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import type { DocumentReads, RequestDocument } from '../../protocol/tool-calls/request-document.ts';
+import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
+import type { ToolSet } from './tool-set.ts';
+
+/** Subagents and side requests have tools of their own. */
+const MAX_ENTRIES_PER_SCOPE = 4;
+/** In characters of JSON. That is about 5,000 tools. */
+const MAX_WEIGHT = 2 ** 20;
+const ENTRY_WEIGHT = 512;
+
+/** The tools of one request. */
+export type RequestOffers = {
+  readonly offers: readonly Offer[];
+  /** Undefined if no policy restricts actions. */
+  readonly toolSet: ToolSet | undefined;
+};
+
+type Entry = RequestOffers & { readonly reads: DocumentReads; readonly weight: number };
+
+/** A scope names the caller, the API and whatever else the tools of a request depend on. */
+export class OfferCache {
+  /** The entries of a scope are newest first. */
+  readonly #scopes = new BoundedMap<readonly Entry[]>(MAX_WEIGHT, (entries) =>
+    entries.reduce((sum, { weight }) => sum + weight, 0),
+  );
+
+  /** The tools of an earlier request that was equal in all that was read of it. They have no schemas or descriptions. */
+  find(scope: string, request: RequestDocument): RequestOffers | undefined {
+    return this.#scopes.get(scope)?.find(({ reads }) => request.matches(reads));
+  }
+
+  /** Remembers the tools that were read from `request` since its `trackReads`. */
+  add(scope: string, request: RequestDocument, { offers: given, toolSet }: RequestOffers): void {
+    const reads = given.length > 0 ? request.trackedReads() : undefined;
+    if (reads === undefined) return;
+    const offers = given.map(({ schema: _schema, description: _description, ...offer }) => offer);
+    const kept = [scope, offers, toolSet, [...(toolSet?.parameters ?? [])]];
+    const weight = ENTRY_WEIGHT + JSON.stringify(kept).length;
+    if (weight > MAX_WEIGHT / MAX_ENTRIES_PER_SCOPE) return;
+    const entries = [{ offers, toolSet, reads, weight }, ...(this.#scopes.get(scope) ?? [])];
+    this.#scopes.setNewest(scope, entries.slice(0, MAX_ENTRIES_PER_SCOPE));
+  }
+}

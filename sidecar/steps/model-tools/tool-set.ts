@@ -1,0 +1,52 @@
+// What tool rules need to know about the tools of one request. It depends on no policy, and keeps no schema or
+// description, so it can be reused for every request with the same tools.
+
+import { findActionParameters } from '../../../core/action/tool-schema.ts';
+import type { ActionParameter } from '../../../core/call/action-parameter.ts';
+import { isRecognizedByName } from '../../../core/policy/restriction.ts';
+import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
+import { keyOf } from './tool-keys.ts';
+
+/** The tools that the agent runs, as `restrictedActions` sees them. */
+export type ToolSet = {
+  /** The names of each tool, and its `keyOf`, in the same order. */
+  readonly names: readonly (readonly string[])[];
+  readonly keys: readonly string[];
+  /** By key, for each tool with a schema: the parameters that can perform an action. */
+  readonly parameters: ReadonlyMap<string, readonly ActionParameter[]>;
+  /** The names of each tool whose schema is too large to read completely. */
+  readonly partial: readonly (readonly string[])[];
+  /** At least one tool is known to perform actions. */
+  readonly hasRecognized: boolean;
+  /** The request names the tool to call. */
+  readonly isForced: boolean;
+};
+
+export const NO_TOOLS = readToolSet('', [], false);
+
+/** Reads the schemas of the tools that an agent offers in one request. */
+export function readToolSet(agent: string, offers: readonly Offer[], isForced: boolean): ToolSet {
+  const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
+  const parameters = new Map<string, readonly ActionParameter[]>();
+  const partial: (readonly string[])[] = [];
+  for (const { names, schema, description } of own) {
+    if (schema === undefined) continue;
+    // Namespaces may have tools of the same name.
+    const key = keyOf(agent, names);
+    const found = findActionParameters({ name: names[0] ?? '', description, schema }, parameters.get(key));
+    if (!found.isComplete) partial.push(names);
+    parameters.set(key, found.parameters);
+  }
+  const names = own.map((offer) => offer.names);
+  const hasRecognized =
+    [...parameters.values()].some(({ length }) => length > 0) ||
+    names.some((each) => isRecognizedByName(each));
+  return {
+    names,
+    keys: names.map((each) => keyOf(agent, each)),
+    parameters,
+    partial,
+    hasRecognized,
+    isForced,
+  };
+}
