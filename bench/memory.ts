@@ -97,6 +97,11 @@ const atOnce =
   (urlOf) =>
     Promise.all(Array.from({ length: calls }, (_, agent) => post(urlOf(agent), body, headers)));
 
+const together =
+  (...loads: Load[]): Load =>
+  async (urlOf) =>
+    (await Promise.all(loads.map((load) => load(urlOf)))).flat();
+
 async function measure(spec: object, load: Load): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
   const policy = {
@@ -154,6 +159,8 @@ for (const answer of Object.keys(ANSWERS)) {
   ROWS[`${calls} answers of 30 MB at once, ${answer}`] = () =>
     measure(ALL_RULES, atOnce(calls, chatOf(1_000), { answer }));
 }
+ROWS['50 compressed answers beside 50 requests, each of 30 MB'] = () =>
+  measure(ALL_RULES, together(atOnce(50, chatOf(1_000), { answer: 'compressed' }), atOnce(50, large)));
 for (const [name, row] of Object.entries(ROWS))
   if (name.includes(only)) console.log(`${name}: ${await row()}`);
 provider.close().closeAllConnections();

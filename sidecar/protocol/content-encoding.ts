@@ -101,21 +101,29 @@ const cutBrotli = (): BrotliOptions => ({ finishFlush: constants.BROTLI_OPERATIO
 const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
 
 /**
- * Synchronously decodes as much of an answer as has arrived; use it only for small bodies. Returns undefined if the
- * body is invalid in its coding, or larger than `maxBytes` or `maxAnswerBytes`.
+ * Synchronously decodes as much of an answer as has arrived. Returns undefined if the
+ * body is invalid in its coding, or larger than `maxBytes` or `maxAnswerBytes`. Set `isLarge` if the result is known to
+ * have megabytes.
  */
-export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Buffer | undefined {
+export function decodeAnswer(
+  coding: Coding,
+  body: Buffer,
+  maxBytes: number,
+  { isLarge = false } = {},
+): Buffer | undefined {
   const maxOutputLength = Math.min(maxBytes, maxAnswerBytes(body.length));
+  // Joining small chunks doubles the memory, whereas the unused end of one large chunk takes none.
+  const bounds = { maxOutputLength, chunkSize: constants.Z_DEFAULT_CHUNK + (isLarge ? maxOutputLength : 0) };
   try {
     switch (coding) {
       case 'gzip':
-        return gunzipSync(body, { ...cutZlib(), maxOutputLength });
+        return gunzipSync(body, { ...cutZlib(), ...bounds });
       case 'deflate':
-        return (isZlib(body) ? inflateSync : inflateRawSync)(body, { ...cutZlib(), maxOutputLength });
+        return (isZlib(body) ? inflateSync : inflateRawSync)(body, { ...cutZlib(), ...bounds });
       case 'br':
-        return brotliDecompressSync(body, { ...cutBrotli(), maxOutputLength });
+        return brotliDecompressSync(body, { ...cutBrotli(), ...bounds });
       case 'zstd':
-        return zstdDecompressSync(body, { ...cutZstd(), maxOutputLength });
+        return zstdDecompressSync(body, { ...cutZstd(), ...bounds });
       case 'identity':
         return body;
       case 'unknown':

@@ -1,6 +1,7 @@
 // Skips the long values that the events of a stream repeat, such as the instructions and tools of an OpenAI response.
 // Comparing their bytes is a hundred times cheaper than scanning them again.
 
+import { freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { MAX_EVENT_BYTES } from './sse-events.ts';
 
@@ -8,7 +9,7 @@ const MIN_BYTES = 1_024;
 
 /** For one stream. A string, list or object that begins with all bytes of another is that value: its end is in them. */
 export class Echoes {
-  private readonly values: Buffer[] = [];
+  private readonly values: Buffer<ArrayBuffer>[] = [];
   private roomBytes = MAX_EVENT_BYTES;
 
   /** Consumes the string, list or object that `peek` has shown. */
@@ -19,8 +20,15 @@ export class Echoes {
     );
     if (known !== undefined) scan.pos += known.length;
     else if (scan.skip() && scan.pos - pos >= MIN_BYTES && scan.pos - pos <= this.roomBytes) {
-      this.values.push(Buffer.from(bytes.subarray(pos, scan.pos)));
+      const copy = Buffer.allocUnsafeSlow(scan.pos - pos);
+      bytes.copy(copy, 0, pos);
+      this.values.push(copy);
       this.roomBytes -= scan.pos - pos;
     }
+  }
+
+  /** Frees the copies immediately. By the end of a stream they are too old for a young collection. */
+  clear(): void {
+    for (const { buffer } of this.values.splice(0)) freeBuffer(buffer);
   }
 }

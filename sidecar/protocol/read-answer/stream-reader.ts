@@ -116,6 +116,7 @@ export class StreamReader implements UsageReader {
 
   end(): Buffer {
     if (this.events.flush()) this.readEvent();
+    this.echoes.clear();
     if (this.hasBegun) this.close('failed');
     return this.filter?.end(this.events) ?? EMPTY;
   }

@@ -121,6 +121,11 @@ export class AnswerFilter {
     return this.#rewritten?.end(this.#allowedCalls > 0) ?? '';
   }
 
+  /** Frees the latest response. Do not call `assemble` afterwards. */
+  close(): void {
+    this.#incoming.close();
+  }
+
   /** True when the calls of the passage are decided. */
   #decide({ calls }: Passage): boolean {
     if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;

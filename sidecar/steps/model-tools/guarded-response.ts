@@ -14,6 +14,10 @@ import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
 /** While output is buffered, the client gets a keep-alive after this many seconds without data. */
 const KEEP_ALIVE_SECONDS = 5;
 
+/** Nearly every response decodes to less. */
+const SMALL_DECODED_BYTES = 4 * 2 ** 20;
+const UNDECODABLE = 'it is compressed, and damaged or larger than --max-body';
+
 export interface ResponseGuard extends ToolJudge {
   readonly dialect: ToolDialect;
   readonly maxBytes: number;
@@ -134,6 +138,7 @@ export class GuardedResponse implements ResponseWriter {
     const isInAnswer = this.#state === 'reading' || this.#state === 'read';
     this.#state = 'done';
     if (isInAnswer) this.#guard.answered(this.#filter, false);
+    this.#filter.close();
   }
 
   /** Sends a keep-alive if one is due. Call this every second. */
@@ -208,8 +213,16 @@ export class GuardedResponse implements ResponseWriter {
     packed.text += data.toString('latin1');
     this.#room.keepAnswer(COPIES * (packed.text.length + READ_AHEAD_BYTES));
     if (this.#state === 'reading' ? packed.text.length <= maxBytes : !this.#mayGrow()) return undefined;
-    const body = this.#state === 'read' && decodeAnswer(packed.coding, toBytes(packed.text), maxBytes);
-    if (!body) throw new UnreadableAnswer('it is compressed, and damaged or larger than --max-body');
+    if (this.#state === 'reading') throw new UnreadableAnswer(UNDECODABLE);
+    const bytes = toBytes(packed.text);
+    let body = decodeAnswer(packed.coding, bytes, Math.min(maxBytes, SMALL_DECODED_BYTES));
+    if (body === undefined) {
+      // The decoded size is unknown, so there must be room for the largest before it is allocated.
+      this.#room.keepAnswer(COPIES * maxBytes);
+      if (!this.#mayGrow()) return undefined;
+      body = decodeAnswer(packed.coding, bytes, maxBytes, { isLarge: true });
+    }
+    if (body === undefined) throw new UnreadableAnswer(UNDECODABLE);
     this.#packed = undefined;
     return body;
   }

@@ -12,6 +12,7 @@ import {
   type ToolDialect,
   UnreadableAnswer,
 } from '../../protocol/tool-calls/tool-dialect.ts';
+import { TextSpool } from './text-spool.ts';
 
 /**
  * Up to this size an answer is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
@@ -42,7 +43,7 @@ export class IncomingAnswer {
   /** The passage of calls that are not yet complete. */
   #open: Passage | undefined;
   /** The text that the assembler has not read. */
-  #unread = '';
+  readonly #unread = new TextSpool();
   #assembledBytes = 0;
   #finishedBytes = 0;
   #bytes = 0;
@@ -100,11 +101,16 @@ export class IncomingAnswer {
   assemble(): ModelAnswer {
     this.#assembler ??= this.#dialect.createReader();
     const framing = this.#framing;
-    for (const frame of framing?.split(this.#unread) ?? [])
+    const unread = this.#unread.drain();
+    for (const frame of framing?.split(unread) ?? [])
       this.#assembler.read(parseEvent(framing?.dataOf(frame) ?? '') ?? {});
-    this.#unread = '';
     const { answer } = this.#assembler;
     return this.#bytes > this.#maxBytes ? { ...answer, canContinue: false } : answer;
+  }
+
+  /** Frees what is kept for `assemble`. */
+  close(): void {
+    this.#unread.clear();
   }
 
   #keepUnread(text: string): void {
@@ -112,7 +118,7 @@ export class IncomingAnswer {
     if (this.#unread.length > Math.max(MAX_UNREAD_BYTES, this.#assembledBytes / 4))
       this.#assembledBytes = JSON.stringify(this.assemble()).length;
     this.#bytes += text.length;
-    if (this.#bytes <= this.#maxBytes) this.#unread += text;
+    if (this.#bytes <= this.#maxBytes) this.#unread.append(text);
   }
 
   #take(text: string): Passage[] {
