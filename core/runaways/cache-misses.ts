@@ -7,6 +7,7 @@
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
 import { hashString, mix } from '../common/hash-string.ts';
+import type { InputFeatures } from '../estimate/features.ts';
 import { costMicros } from '../prices/bill.ts';
 import type { Price } from '../prices/price.ts';
 import { RecentTable } from './recent-table.ts';
@@ -58,6 +59,15 @@ type SentPrompt = {
   readonly expiresMs: number;
   readonly misses: Misses | undefined;
 };
+
+/**
+ * Whether a request may have enough input tokens for the rule. A token takes at least one byte, and half of the minimum
+ * is left for the provider's own framing. Tools, media and references add tokens that are not in the body.
+ */
+export function mayMissCache(bodyBytes: number, features: InputFeatures | undefined): boolean {
+  if (features === undefined || bodyBytes >= MIN_MISSED_TOKENS / 2) return true;
+  return features.tools + features.media + (features.references ?? 0) > 0;
+}
 
 export class CacheMisses {
   readonly #prompts = new RecentTable<SentPrompt>(MAX_SUBJECTS);

@@ -2,6 +2,7 @@
 // tool calls in its answer decided.
 
 import type { Denial } from '../../../core/denial/denial.ts';
+import { mayMissCache } from '../../../core/runaways/cache-misses.ts';
 import type { SubmittedCalls } from '../../call/admission.ts';
 import { TOO_MANY_JOBS } from '../../late/late-settlements.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
@@ -69,10 +70,9 @@ export class ModelCall {
   /** Reads and parses the body. */
   read(): void {
     const { maxBodyBytes: maxBytes, governor, measuresCacheLoss = false } = this.#context;
-    const readsTurn =
-      measuresCacheLoss ||
-      governor.active.policies.anomaly !== undefined ||
-      governor.active.writesBudgetNotes;
+    const needsTurn = governor.active.policies.anomaly !== undefined || governor.active.writesBudgetNotes;
+    const readsTurn = ({ body, calls }: RequestFacts): boolean =>
+      needsTurn || (measuresCacheLoss && mayMissCache(body.length, calls[0]?.features));
     const reading = { endpoint: this.#endpoint, maxBytes, readsTurn, toFinder: () => this.#toFinder() };
     readParsedBody(this.#request.messages, reading, (parsed) => {
       if (parsed.kind === 'denied') this.#host.deny(parsed.denial);

@@ -21,7 +21,7 @@ export type ParsedBody =
       readonly kind: 'parsed';
       readonly facts: RequestFacts;
       readonly decoded: Buffer;
-      /** Undefined if `readsTurn` was false, or the request has no history. */
+      /** Undefined if `readsTurn` returned false, or the request has no history. */
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
@@ -43,7 +43,8 @@ type WholeBody =
 export type BodyReading = {
   readonly endpoint: Endpoint;
   readonly maxBytes: number;
-  readonly readsTurn: boolean;
+  /** Whether any rule needs the turn of this request. */
+  readonly readsTurn: (facts: RequestFacts) => boolean;
   /** Recognizes what the same caller has sent before. Called only for a large conversation. */
   readonly toFinder?: () => RunFinder;
 };
@@ -114,7 +115,7 @@ export function parseChanged(
   reading: Pick<BodyReading, 'endpoint' | 'toFinder'>,
   done: (parsed: ReadBody) => void,
 ): void {
-  inSlices(parse(body, body, { ...reading, readsTurn: false }), connection, done);
+  inSlices(parse(body, body, { ...reading, readsTurn: () => false }), connection, done);
 }
 
 /** Parses `decoded`. The facts carry `sent`, the bytes to forward, which cannot be edited if they are compressed. */
@@ -127,7 +128,7 @@ function* parse(
   const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
   if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
   const turn =
-    readsTurn && endpoint.turns
+    endpoint.turns && readsTurn(parsed.facts)
       ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds ?? [])
       : undefined;
   if (decoded === sent) return { kind: 'parsed', facts: parsed.facts, decoded, turn };

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { FREE, type Price } from '../../../core/prices/price.ts';
-import { CacheMisses } from '../../../core/runaways/cache-misses.ts';
+import { CacheMisses, mayMissCache } from '../../../core/runaways/cache-misses.ts';
 
 /** Dollars per million tokens: 3 for input, 0.30 for a read, 3.75 or 6 for a write. */
 const PRICE: Price = {
@@ -126,4 +126,15 @@ it('the loss never exceeds what the uncached input cost above the price of a rea
       expect(lost(turns)).toBeLessThanOrEqual(most);
     }),
   );
+});
+
+it.each([
+  [1_024, {}, false],
+  [2_048, {}, true],
+  [100, { tools: 1 }, true],
+  [100, { media: 1 }, true],
+  [100, { references: 1 }, true],
+])('a request of %i bytes with %j may miss the cache: %s', (bytes, more, expected) => {
+  const text = { proseBytes: bytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
+  expect(mayMissCache(bytes, { ...text, ...more })).toBe(expected);
 });

@@ -16,7 +16,7 @@ import { createScriptedUpstream, everyUpstream, type ScriptedUpstream } from './
 const TOKENS = policyOf(['{name: t, unit: TotalTokens, rates: [{limit: 1G, window: 1h}]}']);
 const CHAT = 'POST /openai/v1/chat/completions';
 const MIB = 2 ** 20;
-const READING = { endpoint: chat, maxBytes: 32 * MIB, readsTurn: true, mayBeDuplex: false };
+const READING = { endpoint: chat, maxBytes: 32 * MIB, readsTurn: () => true, mayBeDuplex: false };
 
 let upstream: ScriptedUpstream;
 let governed: Governed;
@@ -107,7 +107,7 @@ it('a body that was denied at the gate does not flow on after a pause, while it 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const body = incoming('chunked');
-  body.gate = { reserve: () => body.unwatch(), release() {}, during: (work) => work };
+  body.gate = { reserve: () => body.unwatch(), allocate: Buffer.alloc, release() {}, during: (work) => work };
   const reads: unknown[] = [];
   const messages = { request: { fields: [] } as unknown, body } as Messages;
   readToolBody(messages, { ...READING, mayBeDuplex: true }, (read) => reads.push(read));
