@@ -190,6 +190,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
 
+    // A tool call in a response ends as soon as it is allowed. So if no limit counts it, there is nothing to settle.
+    if (request.call.isFromModel && request.terms === undefined && (chain.whole ?? chain).rules.length === 0)
+      return this.#allow(request, chain, NOT_RESERVED, undefined);
+
     // Most calls fit as they are.
     const atOnce = this.#engine.tryReserve(chain, request.cost, nowMs);
     if (atOnce !== NOT_RESERVED) {

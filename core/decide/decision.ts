@@ -15,6 +15,7 @@ export type Decision =
    */
   | {
       readonly kind: 'allow';
+      /** NOT_RESERVED for a tool call in a model's response that no limit counts. Settling that does nothing. */
       readonly reservation: ReservationId;
       readonly chain: Chain;
       readonly cap: SentCap | undefined;

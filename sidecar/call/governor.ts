@@ -10,7 +10,7 @@ import { LEARNED, NO_COST } from '../../core/call/cost.ts';
 import type { Delegation } from '../../core/call/delegation.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
 import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
-import type { ReservationId } from '../../core/chain/engine.ts';
+import { NOT_RESERVED, type ReservationId } from '../../core/chain/engine.ts';
 import { NO_HOLD } from '../../core/chain/hold-policy.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import { type FinalDecision, isFinal, type Preview } from '../../core/decide/decision.ts';
@@ -154,6 +154,7 @@ export class Governor {
 
   /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
   settle(reservation: ReservationId, actual: CostVector | undefined): boolean {
+    if (reservation === NOT_RESERVED) return false;
     const settled = this.#persistence.locked(() => this.#decider.settle(reservation, actual, this.#now()));
     this.#waiting.settleGrants(reservation, actual);
     this.#persistence.save();

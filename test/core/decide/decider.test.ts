@@ -32,6 +32,24 @@ describe('a decision', () => {
     expect(decider.decide(tokenRequest(1e15, 0), 0)).toMatchObject({ kind: 'allow', shadow: undefined });
   });
 
+  it.each([
+    ['no reservation if no limit counts it', [], false],
+    [
+      'a reservation if a limit counts it',
+      [createRule({ unit: 'ToolCalls', match: { tools: ['read'] }, shape: MINUTE })],
+      true,
+    ],
+  ])('on a tool call in a response opens %s', (_, rules, isOpen) => {
+    const decider = createDecider(rules);
+    const reservation = admitted(decider, 0, 0, {
+      kind: 'Tool',
+      tool: 'read',
+      toolNames: ['read'],
+      isFromModel: true,
+    });
+    expect(decider.settle(reservation, undefined, 0)).toBe(isOpen);
+  });
+
   it('under several policies charges all of them or none', () => {
     const rules = [
       createRule({ limit: 'cluster', unit: 'TotalTokens', shape: { ...MINUTE, capacity: 100 } }),
