@@ -78,7 +78,7 @@ export function actionsOfCommands(all: readonly Commands[]): readonly Restricted
   if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ACTIONS;
   return all.flatMap(({ lines, words }) => [
     ...lines.flatMap((line) => actionsOfLine(line)),
-    ...actionsOfCommand({ words, inputs: [] }),
+    ...(words.length > 0 ? actionsOfCommand({ words, inputs: [] }) : []),
   ]);
 }
 

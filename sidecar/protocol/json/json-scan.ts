@@ -273,12 +273,31 @@ export class JsonScan {
 
   /** Like `walk`, but in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
+    const steps = this.walkIfShort(visitor);
+    if (steps !== undefined) yield* steps;
+  }
+
+  /**
+   * Consumes the next value if it is short or the visitor knows it, and otherwise returns the steps that consume it. A
+   * generator for each known message would cost more than the rest of the walk.
+   */
+  private walkIfShort(visitor: JsonVisitor): Steps | undefined {
     const item = this.peekItem();
-    if (item !== undefined && visitor.recall?.(item, this.pos) && this.pass(item, item.values)) return;
-    const isList = this.bytes[this.pos] === OPEN_ARRAY && this.outline?.items?.has(this.pos + 1);
-    if (this.isLongContainer() || isList) yield* this.walkElements(visitor, undefined);
+    if (item !== undefined && visitor.recall?.(item, this.pos)) this.pass(item, item.values);
+    else if (item !== undefined) return this.walkNewItem(item, visitor);
+    else if (this.isLongContainer() || this.isItemList()) return this.walkElements(visitor, undefined);
     else this.walk(visitor);
-    if (item !== undefined) visitor.learn?.(item);
+    return undefined;
+  }
+
+  private *walkNewItem(item: Item, visitor: JsonVisitor): Steps {
+    if (this.isLongContainer()) yield* this.walkElements(visitor, undefined);
+    else this.walk(visitor);
+    visitor.learn?.(item);
+  }
+
+  private isItemList(): boolean {
+    return this.bytes[this.pos] === OPEN_ARRAY && this.outline?.items?.has(this.pos + 1) === true;
   }
 
   /**
@@ -293,10 +312,10 @@ export class JsonScan {
     this.enter(isArray ? OPEN_ARRAY : OPEN_OBJECT);
     while (isArray ? this.nextItem() : this.nextKey()) {
       if (!isArray) visitor.key(this.keyFrom, this.keyTo);
-      const isLongOrItem = this.isLongContainer() || this.peekItem() !== undefined;
+      this.peek();
       const start = this.pos;
-      if (isLongOrItem) yield* this.walkInSteps(visitor);
-      else this.walk(visitor);
+      const steps = this.walkIfShort(visitor);
+      if (steps !== undefined) yield* steps;
       bounds?.push(start, this.pos);
       if (this.isDue()) yield;
     }

@@ -23,6 +23,8 @@ const MAX_EXACT_DIGITS = 15;
 
 /** Up to this many bytes, a loop is faster than a call into native code (about 30 ns). */
 const NEAR_BYTES = 32;
+/** The same for a loop that reads four bytes at a time. */
+const CLUSTER_BYTES = 96;
 
 /** The offset of the first byte that is not white space; `end` when there is none. */
 export function spaceEnd(bytes: Buffer, start: number, end: number): number {
@@ -50,26 +52,20 @@ export function stringEnd(bytes: Buffer, start: number, end: number): number {
  * inside JSON.
  */
 function closingQuote(bytes: Buffer, start: number, first: number, end: number): number {
+  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let quote = first;
   while (quote < end && isEscaped(bytes, start, quote))
-    quote = nextQuote(bytes, crowdEnd(bytes, quote + 1, end), end);
+    quote = nextQuote(bytes, skipToQuote(words, quote + 1, Math.min(quote + CLUSTER_BYTES, end)), end);
   return quote < end ? quote : MALFORMED;
 }
 
-/** Advances to an unescaped quote, or to the end of a cluster of escaped ones. */
-function crowdEnd(bytes: Buffer, start: number, end: number): number {
-  let near = start + NEAR_BYTES;
+/** Advances in steps of four bytes, until those contain a quote or cross `end`. */
+function skipToQuote(words: DataView, start: number, end: number): number {
   let pos = start;
-  // Two bytes per iteration: an escape, or two other bytes.
-  while (pos < near && pos + 1 < end) {
-    const byte = bytes[pos];
-    const next = bytes[pos + 1];
-    if (byte === QUOTE) return pos;
-    if (next === QUOTE) {
-      if (byte !== BACKSLASH) return pos + 1;
-      near = pos + NEAR_BYTES;
-    }
-    pos += next === BACKSLASH && byte !== BACKSLASH ? 1 : 2;
+  for (; pos + 4 <= end; pos += 4) {
+    // Quotes become zero bytes, and only a zero byte starts a borrow (Hacker's Delight, section 6-1).
+    const word = words.getInt32(pos, true) ^ (QUOTE * 0x01010101);
+    if (((word - 0x01010101) & ~word & 0x80808080) !== 0) break;
   }
   return pos;
 }

@@ -13,6 +13,9 @@ import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
  */
 export const MAX_FIRST_ITEMS = 8;
 
+/** The items that the model did not write, such as tool results. */
+const inputs = new WeakSet<Item>();
+
 export class History {
   /** The body is too long for one step. */
   readonly needsPauses: boolean;
@@ -39,11 +42,13 @@ export class History {
     return this.#scan.outline?.items?.get(this.#startAt(at));
   }
 
-  *piecesAt(at: number): Steps<ConversationPiece[]> {
-    const known = this.#firstPieces[at];
+  /** Parses an item. With `skipsInput`, returns no pieces if an earlier request showed that the model did not write it. */
+  *piecesAt(at: number, { skipsInput = false } = {}): Steps<ConversationPiece[]> {
+    const item = this.itemAt(at);
+    const known = skipsInput && item !== undefined && inputs.has(item) ? [] : this.#firstPieces[at];
     if (known !== undefined) return known;
-    const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));
-    const pieces = this.#dialect.piecesOf(item);
+    const pieces = this.#dialect.piecesOf(yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at)));
+    if (item !== undefined && !isOfModel(pieces)) inputs.add(item);
     if (at < MAX_FIRST_ITEMS) this.#firstPieces[at] = pieces;
     if (this.needsPauses) yield;
     return pieces;
@@ -56,6 +61,11 @@ export class History {
   #endAt(at: number): number {
     return this.#bounds[2 * at + 1] ?? 0;
   }
+}
+
+/** Whether the model wrote the item that has these pieces. */
+export function isOfModel(pieces: readonly ConversationPiece[]): boolean {
+  return pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
 }
 
 /** Returns an empty item if it contains an invalid string. */

@@ -10,7 +10,7 @@ import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
 import { fingerprintOf } from './fingerprint.ts';
-import { History, MAX_FIRST_ITEMS } from './history.ts';
+import { History, isOfModel, MAX_FIRST_ITEMS } from './history.ts';
 import { NoteWriter } from './note-writer.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
@@ -37,6 +37,9 @@ const HASH_STEP_LENGTH = 64 * 1_024;
 
 /** The results of `hashOfItem`, because every call in a conversation repeats its first messages. */
 const hashes = new WeakMap<Item, number | undefined>();
+
+/** The results of `hashOfResponse`, because the next call in a conversation needs the same hash. */
+const responseHashes = new WeakMap<Item, number>();
 
 /** Reads the turn from a parsed body and its `itemBounds`; undefined if it has no history. Never throws. */
 export function* readTurnInSteps(
@@ -74,10 +77,6 @@ type LastTurn = {
   readonly unread: number;
 };
 
-function isOfModel(pieces: readonly ConversationPiece[]): boolean {
-  return pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
-}
-
 /** The model's last answer, and everything after it. Undefined if they are too long. */
 function* lastTurn(history: History): Steps<LastTurn | undefined> {
   const { length } = history;
@@ -85,7 +84,7 @@ function* lastTurn(history: History): Steps<LastTurn | undefined> {
   const added: ConversationPiece[] = [];
   let response: ResponseItem | undefined;
   for (let at = length - 1; at >= 0; at -= 1) {
-    const pieces = yield* history.piecesAt(at);
+    const pieces = yield* history.piecesAt(at, { skipsInput: answer.length > 0 });
     const isAnswer = isOfModel(pieces);
     if (!isAnswer && answer.length > 0) return { answer, added, response, unread: at };
     if (Math.max(length - at, answer.length + added.length + pieces.length) > MAX_PIECES) return undefined;
@@ -98,23 +97,38 @@ function* lastTurn(history: History): Steps<LastTurn | undefined> {
 /** A call is known by the last response in its history, and a first call by its `opening`. */
 function* linkOf(history: History, { response, unread }: LastTurn, opening: number): Steps<TurnLink> {
   if (response === undefined) return { own: opening, previous: undefined };
-  const own = yield* hashOfResponse(response);
+  // The position is part of the link, so a history that was trimmed or compacted is a new conversation.
+  const own = mix((yield* responseHashAt(history, response.at, response.pieces)) ?? SEED, response.at);
   for (let at = unread - 1; at >= Math.max(0, unread - MAX_PIECES); at -= 1) {
-    const pieces = yield* history.piecesAt(at);
-    if (isOfModel(pieces)) return { own, previous: yield* hashOfResponse({ at, pieces }) };
+    const previous = yield* responseHashAt(history, at);
+    if (previous !== undefined) return { own, previous: mix(previous, at) };
   }
   // Without a first message, the provider keeps the history, and any conversation could come before.
   return { own, previous: opening === SEED || unread > MAX_PIECES ? undefined : opening };
 }
 
-/** The hash includes the item's position, so a history that was trimmed or compacted is a new conversation. */
-function* hashOfResponse({ at, pieces }: ResponseItem): Steps<number> {
+/** The hash of an item, or undefined if the model did not write it. Pass its pieces if they are already `parsed`. */
+function* responseHashAt(
+  history: History,
+  at: number,
+  parsed?: readonly ConversationPiece[],
+): Steps<number | undefined> {
+  const item = history.itemAt(at);
+  if (item !== undefined && responseHashes.has(item)) return responseHashes.get(item);
+  const pieces = parsed ?? (yield* history.piecesAt(at, { skipsInput: true }));
+  if (!isOfModel(pieces)) return undefined;
+  const hash = yield* hashOfResponse(pieces);
+  if (item !== undefined) responseHashes.set(item, hash);
+  return hash;
+}
+
+function* hashOfResponse(pieces: readonly ConversationPiece[]): Steps<number> {
   const call = pieces.findLast((piece) => piece.kind === 'call');
   const texts =
     call === undefined
       ? pieces.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : []))
       : [call.tool, call.id || JSON.stringify(call.args ?? '')];
-  return mix(hashString(yield* shortened(texts, 'call')), at);
+  return hashString(yield* shortened(texts, 'call'));
 }
 
 function* toNews(

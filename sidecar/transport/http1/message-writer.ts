@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
 import { latin1Of } from './latin1.ts';
-import { flushBatch, writeInBatch } from './write-batch.ts';
+import { writeInBatch, writeParts } from './write-batch.ts';
 
 /** Up to this size, copying into one string is cheaper than writing several parts. */
 const MAX_COPIED_BYTES = 8 * 1_024;
@@ -43,11 +43,6 @@ export class MessageWriter {
       writeInBatch(socket, before + latin1Of(data) + after, written);
       return;
     }
-    flushBatch();
-    socket.cork();
-    if (before !== '') socket.write(before, 'latin1');
-    socket.write(data, written);
-    if (after !== '') socket.write(after, 'latin1');
-    socket.uncork();
+    writeParts(socket, [Buffer.from(before, 'latin1'), data, Buffer.from(after, 'latin1')], written);
   }
 }

@@ -1,7 +1,7 @@
 // Batches the short writes of one turn of the event loop. Calls then run one after another through code that is still
 // in the CPU cache, and a sleeping peer is woken only once. A single write is not delayed.
 
-import { writeSync } from 'node:fs';
+import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
 /** With larger batches, peers and the sidecar end up waiting for each other. */
@@ -38,6 +38,24 @@ export function writeInBatch(socket: Socket, text: string, written?: () => void)
   } else if (waiting.push({ socket, text, written }) >= MAX_WAITING) flushBatch();
 }
 
+/** Writes these parts now, after the pending writes. For `written`, see `writeInBatch`. */
+export function writeParts(socket: Socket, parts: readonly Buffer[], written?: () => void): void {
+  flushBatch();
+  let taken = writeNow(socket, parts);
+  const rest: Buffer[] = [];
+  for (const part of parts) {
+    if (taken < part.length) rest.push(part.subarray(taken));
+    taken = Math.max(0, taken - part.length);
+  }
+  if (rest.length === 0) {
+    if (written !== undefined) setImmediate(written);
+    return;
+  }
+  socket.cork();
+  for (const part of rest) socket.write(part, part === rest.at(-1) ? written : undefined);
+  socket.uncork();
+}
+
 /** Flushes all pending writes. */
 export function flushBatch(): void {
   const writes = waiting;
@@ -70,11 +88,13 @@ function write(socket: Socket, text: string, written: Written): void {
  * Writes directly to the file descriptor, if the socket is unencrypted and has nothing queued. Returns the number of
  * bytes written.
  */
-function writeNow(socket: Socket, text: string): number {
+function writeNow(socket: Socket, data: string | readonly Buffer[]): number {
   const { _handle: handle, encrypted } = socket as Socket & { _handle?: { fd: number }; encrypted?: true };
   if (encrypted || !handle || socket.writableLength > 0 || !socket.writable) return 0;
   try {
-    return writeSync(handle.fd, text, null, 'latin1');
+    return typeof data === 'string'
+      ? writeSync(handle.fd, data, null, 'latin1')
+      : writevSync(handle.fd, data);
   } catch {
     // The socket is full or broken. The stream will wait, or report the error.
     return 0;

@@ -12,7 +12,7 @@ describe('a string', () => {
   it('ends at its first quote that is not escaped, however near or far', () => {
     const piece = fc.oneof(
       fc.constantFrom('\\"', '\\"', '\\\\', '\\', '"'),
-      fc.nat(40).map((count) => 'a'.repeat(count)),
+      fc.oneof(fc.nat(40), fc.nat(140)).map((count) => 'a'.repeat(count)),
     );
     const property = fc.property(
       fc.array(piece, { maxLength: 20 }),

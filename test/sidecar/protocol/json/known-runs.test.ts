@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { hashString } from '../../../../core/common/hash-string.ts';
 import { atOnce } from '../../../../lib/runtime/slices.ts';
+import { turns } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { parseInSteps } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns, type RunFinder } from '../../../../sidecar/protocol/json/known-runs.ts';
+import { readTurnInSteps } from '../../../../sidecar/protocol/turns/turn-reader.ts';
 
 const ITEM_BYTES = 5_000;
 
@@ -32,6 +34,26 @@ describe('known runs', () => {
     );
     expect(new Set(turns.slice(1).map(({ newItems }) => newItems))).toEqual(new Set([1]));
     expect(Math.max(...turns.map(({ runs }) => runs))).toBeLessThanOrEqual(8);
+  });
+
+  it('let the runaway rules parse only the new turn', () => {
+    const known = new KnownRuns();
+    const messages = history(21).map((each, at) => (at % 2 === 0 ? each : { ...each, role: 'assistant' }));
+    const parsedItems = [17, 19, 21].map((length) => {
+      const body = Buffer.from(JSON.stringify({ messages: messages.slice(0, length) }));
+      const scan = atOnce(scanOf(body, () => known.within('a')));
+      const parsed = atOnce(parseInSteps(scan));
+      const piecesOf = vi.fn(turns.piecesOf);
+      atOnce(
+        readTurnInSteps(
+          scan,
+          { ...turns, piecesOf },
+          (parsed.kind === 'parsed' && parsed.facts.itemBounds) || [],
+        ),
+      );
+      return piecesOf.mock.calls.length;
+    });
+    expect(parsedItems).toEqual([5, 2, 2]);
   });
 
   it('follow cache marks that move', () => {

@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import { ConnectionPool } from '../../../../sidecar/transport/http1/connection-pool.ts';
-import { breakOff, writeInBatch } from '../../../../sidecar/transport/http1/write-batch.ts';
+import { breakOff, writeInBatch, writeParts } from '../../../../sidecar/transport/http1/write-batch.ts';
 import { createAuthority } from '../../../certificate.ts';
 import { POOL_OPTIONS, send } from './transfers.ts';
 
@@ -76,6 +76,25 @@ describe('of the writes of one turn', () => {
     socket.end();
     expect((await text(peer)) === pieces.join('')).toBe(true);
     expect(reported).toBe(pieces.length);
+  });
+
+  it.each([
+    10_000, 16_000_000,
+  ])('parts of %i bytes keep their order, and are reported once they are sent', async (bytes) => {
+    const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
+    const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
+    for (const piece of 'ab') writeInBatch(socket, piece);
+    const unsentBytes = new Promise((resolve) =>
+      writeParts(
+        socket,
+        parts.map((part) => Buffer.from(part)),
+        () => resolve(socket.writableLength),
+      ),
+    );
+    const received = text(peer);
+    expect(await unsentBytes).toBe(0);
+    socket.end();
+    expect((await received) === `ab${parts.join('')}`).toBe(true);
   });
 
   it('an empty one is reported only when those before it have left', async () => {

@@ -10,8 +10,9 @@ import { ResponseRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'openai/responses',
-  // The second word is the end of "num_requests", the count of web searches. The third finds a call of an unknown type.
-  marker: toMarker(/_(?:call["_]|requests": ?[1-9]|id"(?<="call_id"))/),
+  // Finds "_call", the "call_id" of a call of an unknown type, and "num_requests", the count of web searches. A pattern
+  // that starts with the underscore is three times slower, because every event has several.
+  marker: toMarker(/call(?:["_](?<=_call.)|_id"(?<="call_id"))|quests"(?<=_requests"): ?[1-9]/),
   listsCallsAgain: true,
   // Codex does not count an SSE comment as activity.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
