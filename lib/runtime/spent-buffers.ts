@@ -4,6 +4,8 @@
 // few objects, so their buffers pile up until they trigger a full collection, at about 16 MiB in a small heap. That
 // takes 10 to 30 ms; a young collection takes a third of a millisecond.
 
+import { attempt } from '../../core/common/attempt.ts';
+
 /**
  * The bytes that may pile up, not counting copies. A lower value would promote bodies that are still in transit. With
  * twice as much, the pile and those bodies trigger full collections.
@@ -38,7 +40,8 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
 
 /** Runs a full collection if the process has more resident memory than this. That blocks it for tens of milliseconds. */
 export function collectAbove(residentBytes: number): void {
-  if (process.memoryUsage.rss() <= residentBytes) return;
+  // Reading it opens a file, which fails when the process is out of descriptors.
+  if ((attempt(process.memoryUsage.rss) ?? 0) <= residentBytes) return;
   collect ??= tuneCollector();
   collect();
 }

@@ -102,11 +102,6 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     return this.#buffer;
   }
 
-  /** Call this before `answered` if a write of the body may be pending, or if anything but `drop`'s owner may read it. */
-  preventReuse(): void {
-    this.#buffer = undefined;
-  }
-
   /** Reserves the memory to edit a body of this size. False if there is none now. */
   mayCopy(bodyBytes: number): boolean {
     if (bodyBytes <= READ_AHEAD_BYTES) return true;
@@ -129,8 +124,12 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     this.#count(isHeld ? 'held' : 'busy');
   }
 
-  /** The answer has begun. The body is released, unless it is still useful: then `drop` may be called later. */
-  answered(drop: (() => void) | undefined): void {
+  /**
+   * Call when the response begins. The body is released, unless it is kept for a follow-up request: then `drop` may be
+   * called later. Set `mayReuse` only if no write of the body is pending, and nothing reads it after its release.
+   */
+  answered(drop: (() => void) | undefined, { mayReuse }: { readonly mayReuse: boolean }): void {
+    if (!mayReuse) this.#buffer = undefined;
     if (this.#claim === undefined || this.#messages.body.isRetained) return;
     if (drop === undefined) {
       this.#recycle();

@@ -39,7 +39,8 @@ export class BufferPool {
    * does not notice that: no read or write of the buffer may be pending. A buffer that is not returned is collected.
    */
   release({ buffer }: Buffer<ArrayBuffer>): void {
-    this.#idle.push({ memory: buffer.transferToFixedLength(), idleSeconds: 0 });
+    if (buffer.byteLength > MAX_IDLE_BYTES) freeBuffer(buffer);
+    else this.#idle.push({ memory: buffer.transferToFixedLength(), idleSeconds: 0 });
     this.shrinkTo(MAX_IDLE_BYTES);
   }
 

@@ -255,9 +255,9 @@ export class Exchange implements OpenCall {
       result,
       begin: (status, fields, reason) => {
         this.#model?.guardAnswer();
-        if (this.#model === undefined || !this.#forwarding?.isFlushed) this.#body.preventReuse();
+        const mayReuse = this.#model !== undefined && this.#forwarding?.isFlushed === true;
         // A protocol of tool servers keeps what it has parsed until the response ends.
-        if (request.toolMessage === undefined) this.#body.answered(this.#model?.dropBody);
+        if (request.toolMessage === undefined) this.#body.answered(this.#model?.dropBody, { mayReuse });
         request.messages.response.begin(status, this.#admission.answered(status, fields), reason);
         return request.messages.response;
       },

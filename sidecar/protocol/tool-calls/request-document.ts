@@ -22,15 +22,15 @@ const MIN_DIGESTED_BYTES = 64;
 export type DocumentReads = {
   /** The JSON of each field as latin1, or its digest; undefined if the field is absent. */
   readonly fields: readonly (readonly [name: string, content: Digest | string | undefined])[];
-  readonly searches: readonly (readonly [text: string, isFound: boolean])[];
+  readonly absentTexts: readonly string[];
 };
 
 export class RequestDocument {
   readonly #body: Buffer;
   readonly #fields: Map<string, Buffer>;
   readonly #values = new Map<string, unknown>();
-  /** What was read since `trackReads`. An edit ends the tracking. */
-  #tracked: { readonly names: Set<string>; readonly searches: Map<string, boolean> } | undefined;
+  /** What was read since `trackReads`. */
+  #tracked: { readonly names: Set<string>; readonly absentTexts: Set<string> } | undefined;
   readonly #sources = new WeakMap<object, Buffer>();
   #isChanged = false;
 
@@ -43,7 +43,9 @@ export class RequestDocument {
   /** Whether the body, as it arrived, has this text. */
   includes(text: string): boolean {
     const isFound = hasText(this.#body, text);
-    this.#tracked?.searches.set(text, isFound);
+    // The caller will now read the history, which differs in every request.
+    if (isFound) this.#tracked = undefined;
+    this.#tracked?.absentTexts.add(text);
     return isFound;
   }
 
@@ -76,27 +78,27 @@ export class RequestDocument {
 
   /** Starts to track what is read, for `trackedReads`. */
   trackReads(): void {
-    this.#tracked = { names: new Set(), searches: new Map() };
+    this.#tracked = { names: new Set(), absentTexts: new Set() };
   }
 
-  /** What was read since `trackReads`; undefined if the document was edited meanwhile, or if a field is too large. */
+  /** What was read since `trackReads`; undefined after an edit or a match of `includes`, or if a field is too large. */
   trackedReads(): DocumentReads | undefined {
     if (this.#tracked === undefined) return undefined;
-    const { names, searches } = this.#tracked;
+    const { names, absentTexts } = this.#tracked;
     const read = Array.from(names, (name) => [name, this.#fields.get(name)] as const);
     if (read.some(([, bytes]) => bytes !== undefined && bytes.length > MAX_DIGESTED_BYTES)) return undefined;
     const toContent = (bytes: Buffer): Digest | string =>
       bytes.length < MIN_DIGESTED_BYTES ? bytes.toString('latin1') : new Digest(bytes);
     return {
       fields: read.map(([name, bytes]) => [name, bytes && toContent(bytes)]),
-      searches: [...searches],
+      absentTexts: [...absentTexts],
     };
   }
 
   /** Whether these reads of another document would have the same results in this one. Parses nothing. */
-  matches({ fields, searches }: DocumentReads): boolean {
+  matches({ fields, absentTexts }: DocumentReads): boolean {
     for (const [name, content] of fields) if (!hasContent(this.#fields.get(name), content)) return false;
-    return searches.every(([text, isFound]) => this.includes(text) === isFound);
+    return !absentTexts.some((text) => this.includes(text));
   }
 
   /** `bytes` is a part of the body. */

@@ -182,7 +182,7 @@ export interface ToolDialect extends ToolHistory {
   wantsJson(request: RequestDocument): boolean;
   /**
    * Shows every tool to `keeps`, and removes those that it rejects. Returns true if the request requires a tool call,
-   * and no tool is left to choose.
+   * and no tool is left to choose. The tools are cached, so they may depend only on what is read from `request`.
    */
   filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

@@ -221,6 +221,8 @@ export class GuardedResponse implements ResponseWriter {
       this.#room.keepAnswer(COPIES * maxBytes);
       if (!this.#mayGrow()) return undefined;
       body = decodeAnswer(packed.coding, bytes, maxBytes, { isLarge: true });
+      // Otherwise the largest size would count, and pause other responses, for as long as a tool call is held.
+      this.#room.keepAnswer(0);
     }
     if (body === undefined) throw new UnreadableAnswer(UNDECODABLE);
     this.#packed = undefined;

@@ -39,6 +39,7 @@ it('never shares memory between open buffers, and wastes at most half of each', 
 it('keeps at most 16 MiB', () => {
   const pool = new BufferPool();
   for (const buffer of Array.from({ length: 3 }, () => pool.acquire(8 * MIB))) pool.release(buffer);
+  pool.release(new BufferPool().acquire(17 * MIB));
   expect(pool.idleBytes).toBe(16 * MIB);
 });
 

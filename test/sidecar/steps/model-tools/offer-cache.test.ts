@@ -39,6 +39,11 @@ it.each([
   expect(add(new OfferCache(), 'a').find(scope, toDocument(change))).toBeUndefined();
 });
 
+it('does not remember tools that depend on the history', () => {
+  const change = { messages: [{ type: 'tool_definition' }] };
+  expect(add(new OfferCache(), 'a', toDocument(change)).find('a', toDocument(change))).toBeUndefined();
+});
+
 it('evicts the oldest scopes', () => {
   const cache = new OfferCache();
   for (let scope = 0; scope <= 2_000; scope++) add(cache, String(scope));
